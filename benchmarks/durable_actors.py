@@ -2,11 +2,13 @@
 
 The time is that of the client and all nodes. The client is connected to a node that forwards each call to the
 class's only replica, whose pool is warm. The part `scale` compares ten keys and alarms with 100,000 keys and
-10,000 alarms; with --quick, with a tenth of those.
+10,000 alarms; with --quick, with a tenth of those. The part `rows` changes a score in a leaderboard of 100
+players, and in one of 100,000.
 """
 
 import asyncio
 import contextlib
+import random
 import sys
 import tempfile
 import time
@@ -19,6 +21,7 @@ from sizes import sized
 
 sys.path += [str(Path(__file__).parent / "programs"), str(Path(__file__).parents[1] / "tests" / "support")]
 
+from durable_board import Board
 from durable_cart import Cart
 from node_fleet import Fleet
 from store_voters import until_three_vote
@@ -29,6 +32,7 @@ from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
 CONCURRENT_KEYS = sized(50, 2)
 ALARMS_PER_KEY = 10
+PLAYERS_PER_CALL = 25
 SETTLE_SECONDS = sized(5, 0)
 PUT = "store.put"
 
@@ -38,6 +42,7 @@ class Bench:
 
     def __init__(self, client, nodes, rounds):
         self.carts = client.actors[Cart]
+        self._actors = client.actors
         self._store = client.store
         self._pids = [node.process.pid for node in nodes]
         self._rounds = rounds
@@ -74,6 +79,29 @@ class Bench:
             ratios = sorted(each / put for each, put in zip(own, times[PUT], strict=True))
             note = "" if name == PUT else f"{median(ratios):.2f} puts ({ratios[0]:.2f} to {ratios[-1]:.2f})"
             report.add(name + suffix, median(own), "ms of CPU", note, median(ratios))
+
+    async def report_rows(self, report, many):
+        boards = await self._actors.register(Board)
+        for players in 100, many:
+            for first in range(0, players, PLAYERS_PER_CALL):
+                await boards[str(players)].join(first, PLAYERS_PER_CALL)
+
+        def score_among(players):
+            return lambda _: boards[str(players)].score(random.randrange(players), random.randrange(1 << 20))
+
+        cases = {
+            "changing an attribute": lambda _: boards["plain"].count(),
+            "changing a score among few": score_among(100),
+            "changing a score among many": score_among(many),
+            "the top ten among many": lambda _: boards[str(many)].top(),
+        }
+        times = defaultdict(list)
+        for _ in range(self._rounds):
+            for name, call in cases.items():
+                times[name].append(await self._milliseconds(call, sized(100)))
+        for name, own in times.items():
+            ratio = median([a / b for a, b in zip(own, times["changing an attribute"], strict=True)])
+            report.add(name, median(own), "ms of CPU", f"{ratio:.2f} changes of an attribute", ratio)
 
     async def report_idle(self, report, suffix):
         await asyncio.sleep(SETTLE_SECONDS)
@@ -116,12 +144,14 @@ async def three_nodes(folder, rounds):
 
 
 async def main():
-    chosen = options(__doc__, ["calls", "scale"])
+    chosen = options(__doc__, ["calls", "scale", "rows"])
     report = Report("Durable actors")
     with tempfile.TemporaryDirectory() as folder:
         async with three_nodes(Path(folder), sized(7 if chosen.quick else 11)) as bench:
             if "calls" in chosen.parts:
                 await bench.report_calls(report)
+            if "rows" in chosen.parts:
+                await bench.report_rows(report, sized(10_000 if chosen.quick else 100_000, 125))
             if "scale" in chosen.parts:
                 many = sized(10_000 if chosen.quick else 100_000, 20)
                 for suffix, numbers, alarms in (
