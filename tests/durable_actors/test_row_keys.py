@@ -19,7 +19,15 @@ KEYS = TEXT | st.lists(PARTS, max_size=3).map(tuple)
 
 
 def natural(key):
-    return (0, key) if isinstance(key, str) else (1, [([bytes, int, str].index(type(x)), x) for x in key])
+    parts = [key] if isinstance(key, str) else key
+    return [([bytes, int, str].index(type(each)), each) for each in parts], isinstance(key, tuple)
+
+
+def has_prefix(key, prefix):
+    if isinstance(prefix, str):
+        text = key[0] if isinstance(key, tuple) and key else key
+        return isinstance(text, str) and text.startswith(prefix)
+    return not prefix or (isinstance(key, tuple) and key[: len(prefix)] == prefix)
 
 
 @given(KEYS, KEYS)
@@ -27,12 +35,12 @@ def test_stored_form_keeps_the_key_its_order_and_its_prefixes(first, second):
     one, other = encode_row_key(first), encode_row_key(second)
     assert decode_row_key(one) == first
     assert (one.encode() < other.encode()) == (natural(first) < natural(second))
-    assert other.startswith(one) == (type(first) is type(second) and second[: len(first)] == first)
+    assert other.startswith(one) == has_prefix(second, first)
 
 
 def test_stored_form_never_changes():
-    assert encode_row_key("a\0") == "sa\0"
-    assert encode_row_key(("a\0\1", b"\xff", 0, 255, -1, -16)) == "tsa\1\1\1\2\0b\xff\0iI0\0iJff\0iGf\0iFf0\0"
+    assert encode_row_key("a\0") == "sa\1\1"
+    assert encode_row_key(("a\0\1", b"\xff", 0, 255, -1, -16)) == "sa\1\1\1\2\0b\xff\0iI0\0iJff\0iGf\0iFf0\0"
 
 
 def test_enum_members_and_booleans_count_as_their_values():

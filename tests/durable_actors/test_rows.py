@@ -64,6 +64,7 @@ class Table:
         try:
             return await keyed.rows.get("a")
         except Exception:  # noqa: BLE001 - as applications do
+            await keyed.actor("handlers").change([("ran", 1)])
             return "swallowed"
 
     @keyed.read_only
@@ -112,12 +113,12 @@ async def test_rows_behave_like_a_sorted_dictionary_and_a_turn_reads_its_own_wri
         model = {key: value for key, value in (model | dict(changes)).items() if value is not None}
         scans = [
             {
-                "prefix": chance.choice([(), (), ("a",), ("b",)]),
-                "after": chance.choice([None, some_key()]),
+                "prefix": chance.choice([(), position[:1]]),
+                "after": chance.choice([None, position]),
                 "limit": chance.choice([None, None, 0, 1, 30]),
                 "reverse": chance.random() < 0.5,
             }
-            for _ in range(6)
+            for position in [some_key() for _ in range(6)]
         ]
         key = chance.choice([changes[0][0], some_key()])
         found = await table.change_and_read(changes, key, scans)
@@ -139,6 +140,7 @@ async def test_failed_call_changes_no_row_and_errors_name_the_remedy(tables):
         (lambda: table.misuse("await"), "add `await`"),
         (lambda: table.misuse("type"), "cannot save the row 'a'"),
         (lambda: table.misuse("size"), "divide it"),
+        (lambda: table.scan(prefix=("a",), after=(1,)), "pass a whole key"),
         (table.grow, "keyed.rows"),
     ]:
         with pytest.raises(Exception) as raised:  # noqa: PT011 - its text is checked
@@ -156,7 +158,7 @@ async def test_reader_sees_one_moment_and_runs_again_if_too_much_was_replaced(ta
     assert await table.read_around([[("b", 4)]]) == (2, 4, [("a", 2), ("b", 4), ("d", 3)], [("d", 3)])
 
 
-async def test_call_runs_again_if_the_store_fails_a_read_whose_error_it_catches(tables, monkeypatch):
+async def test_call_runs_again_if_the_store_fails_a_read_and_no_handler_runs(tables, monkeypatch):
     await tables["a"].change([("b", 1)])
     check_view = RowReader._check_view
 
@@ -166,6 +168,7 @@ async def test_call_runs_again_if_the_store_fails_a_read_whose_error_it_catches(
 
     monkeypatch.setattr(RowReader, "_check_view", fail_once)
     assert await tables["a"].swallow_errors() is None
+    assert await tables["handlers"].scan() == []
 
 
 async def test_deleting_a_key_hides_its_rows_at_once_and_frees_them_in_a_sweep(node, tables):

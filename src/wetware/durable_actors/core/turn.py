@@ -560,8 +560,8 @@ def frees_space(request: Request, seen: Seen, outcome: Outcome) -> bool:
     if any(outcome.rows.values()):
         return False
     drops_data = seen.state if outcome.is_deleted else _head_after(seen, outcome).first > seen.head.first
-    drops_data = drops_data or bool(seen.head.has_rows and outcome.rows)
     growth = max(len(outcome.state) - len(seen.state), 0)
+    drops_data = drops_data or bool(seen.head.has_rows and outcome.rows and not growth)  # they may not exist
     return bool(drops_data) and len(outcome.reply.result) + growth <= _MAX_BYTES_OVER_QUOTA
 
 

@@ -408,19 +408,18 @@ class ClassHost:
         return outcome
 
     async def _run_method(self, replica: LocalReplica, turn: Turn, view: RowView | None = None) -> Outcome:
-        """Raises the `failure` of its `RowReader`."""
-        began, seen, rows = self._loop.time(), turn.seen, None
+        began, seen, key = self._loop.time(), turn.seen, turn.request.key
         if seen.head.has_rows and seen.state:
-            rows = RowReader(self.records, self._views, turn.request.key, seen, view or RowView())
-            turn = turn._replace(rows=rows)
-        try:
+            view = view or RowView()
+            view.start(seen.version(self.keys.head(key)))
+            rows = RowReader(self.records, self._views, key, seen, view)
+            async with rows.running():
+                outcome = await replica.pool.run(turn._replace(rows=rows))
+        else:
+            if view is not None:
+                view.start(0)  # so it keeps nothing
             outcome = await replica.pool.run(turn)
-        finally:
-            if rows is not None:
-                rows.end()
         self.stats.seconds.observe(self._loop.time() - began)
-        if rows is not None and rows.failure is not None:
-            raise rows.failure
         return outcome
 
     async def _time_out(self, call: _Call) -> Response:

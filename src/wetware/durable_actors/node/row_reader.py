@@ -2,8 +2,8 @@
 
 Invariants:
 
-1. A read returns the rows as of the run's start, or fails. After a failure, the node discards the run's
-   outcome, because the method may have caught the error.
+1. A read returns the rows as of the run's start, or ends the run like a crash. The method never gets that
+   error: its handlers could undo calls that the next run takes for done.
 2. The node chooses the prefix of the records, so a process reaches only the rows of its running turn.
 
 Tests: `tests/durable_actors/test_rows.py` and `test_durable_simulation.py`.
@@ -96,14 +96,10 @@ class RowViews:
 
 
 class RowReader:
-    """The stored rows of one run, by their encoded keys.
-
-    Attributes:
-        failure: why the run's outcome must be discarded; None if it counts.
-    """
+    """The stored rows of one run, by their encoded keys. They can be read during `running`."""
 
     def __init__(self, records: AccountRecords, views: RowViews, key: str, seen: Seen, view: RowView) -> None:
-        self.failure: StaleRowsError | BrokenError | ClosedError | None = None
+        self._failure: StaleRowsError | BrokenError | ClosedError | None = None
         self._records = records
         self._views = views
         self._key = key
@@ -112,12 +108,22 @@ class RowReader:
         self._revision = seen.revision
         self._view = view
         self._slots = asyncio.Semaphore(_MAX_CONCURRENT_READS)
-        self._has_ended = False
-        view.start(seen.version(self._head))
+        self._run = asyncio.timeout(None)
+        self._ended = asyncio.Event()
 
-    def end(self) -> None:
-        """Refuse further reads."""
-        self._has_ended = True
+    @contextlib.asynccontextmanager
+    async def running(self) -> AsyncIterator[None]:
+        """Cancel the block if a read fails. Raises `StaleRowsError`, `BrokenError` or `ClosedError` then."""
+        try:
+            async with self._run:
+                yield
+        except TimeoutError:
+            if self._failure is None:
+                raise
+        finally:
+            self._ended.set()
+        if self._failure is not None:
+            raise self._failure
 
     async def get(self, row: str) -> bytes:
         """Return a row's value; empty if it does not exist."""
@@ -152,12 +158,15 @@ class RowReader:
     @contextlib.asynccontextmanager
     async def _reading(self) -> AsyncIterator[None]:
         async with self._slots:
-            if self._has_ended:
+            if self._ended.is_set():
                 raise LocalError("rows can be read only while their key's method runs")
             try:
                 yield
             except (StaleRowsError, BrokenError, ClosedError) as error:
-                self.failure = self.failure or error
+                if self._failure is None and not self._ended.is_set():
+                    self._failure = error
+                    self._run.reschedule(0.0)
+                await self._ended.wait()
                 raise
 
     async def _check_view(self) -> None:

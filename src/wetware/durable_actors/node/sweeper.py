@@ -12,7 +12,7 @@ Tests: `tests/durable_actors/test_rare_histories.py`.
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from wetware.durable_actors.core.records import MAIL_PREFIX, ClassRecord, Head, Message, Receipt, split
 from wetware.durable_actors.core.turn import MAX_TURN_SECONDS, RECEIPT_SECONDS, Writes
@@ -27,6 +27,9 @@ if TYPE_CHECKING:
     from wetware.durable_actors.node.account_records import AccountRecords
 
 __all__ = ["sweep_held_receipts", "sweep_locks", "sweep_receipts", "sweep_trimmed"]
+
+MAX_ROWS_PER_SWEEP: Final = 100_000
+"""Of one key, so that a huge one does not keep the other classes waiting."""
 
 
 async def sweep_receipts(records: AccountRecords, keys: ClassKeys, now: float) -> None:
@@ -100,9 +103,13 @@ async def sweep_trimmed(records: AccountRecords, keys: ClassKeys) -> None:
 
 
 async def _delete_rows(records: AccountRecords, prefix: str, end: str, expect: Mapping[str, int]) -> bool:
-    """Delete the rows before `end`. Return False if a version in `expect` has changed."""
+    """Delete the rows before `end`. Return False if some are left for the next sweep."""
+    count = 0
     async for rows in records.pages(prefix, values=False):
-        if not await records.delete([each for each in rows if each < end], expect):
+        count += len(rows)
+        if count > MAX_ROWS_PER_SWEEP or not await records.delete(
+            [each for each in rows if each < end], expect
+        ):
             return False
         if max(rows) >= end:
             break

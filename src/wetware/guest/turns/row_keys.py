@@ -1,6 +1,7 @@
 """The stored form of a row's key: text that sorts like the key, and keeps its prefixes. It may never change.
 
-Text keys sort before tuples. Within a tuple, bytes sort before integers, and those before text.
+Bytes sort before integers, and those before text. A text key is a tuple's first item without its end, so the
+prefixes `"rank"` and `("rank",)`, which are easily confused, both find `("rank", 1)`.
 
 Tests: `tests/durable_actors/test_row_keys.py`.
 """
@@ -17,8 +18,6 @@ __all__ = ["RowKey", "decode_row_key", "encode_row_key"]
 
 type RowKey = str | tuple[str | bytes | int, ...]
 
-_TEXT_KEY: Final = "s"
-_TUPLE_KEY: Final = "t"
 _BYTES: Final = "b"
 _INTEGER: Final = "i"
 _TEXT: Final = "s"
@@ -33,9 +32,9 @@ _ESCAPE: Final = re.compile("\1(.)")
 def encode_row_key(key: object) -> str:
     """Return the stored form of a key, or of the prefix of keys. Raises `RefusedEffectError`."""
     if isinstance(key, str):
-        encoded = _TEXT_KEY + str.__str__(key)
+        encoded = _encode_part(key)
     elif isinstance(key, tuple):
-        encoded = _TUPLE_KEY + "".join([_encode_part(part) + _END for part in key])
+        encoded = "".join([_encode_part(part) + _END for part in key])
     else:
         remedy = f"write ({key!r:.40},)" if isinstance(key, int | bytes) else "use text or a tuple"
         raise RefusedEffectError(f"invalid key of a row {key!r:.80}: {remedy}")
@@ -71,16 +70,19 @@ def _escaped(text: str) -> str:
     return text.replace("\1", "\1\2").replace(_END, "\1\1")
 
 
+def _unescaped(text: str) -> str:
+    return _ESCAPE.sub(lambda found: chr(ord(found[1]) - 1), text) if "\1" in text else text
+
+
 def decode_row_key(encoded: str) -> RowKey:
     """Reverse `encode_row_key`."""
-    if encoded[0] == _TEXT_KEY:
-        return encoded[1:]
-    return tuple([_decode_part(part) for part in encoded[1:].split(_END)[:-1]])
+    *parts, text = encoded.split(_END)
+    return _unescaped(text[1:]) if text else tuple([_decode_part(part) for part in parts])
 
 
 def _decode_part(part: str) -> str | bytes | int:
     if part[0] == _INTEGER:
         digits, number = ord(part[1]) - _ZERO_DIGITS, int(part[2:], 16)  # noqa: FURB166 - no 0x
         return number if digits > 0 else number - (1 << -4 * digits)
-    text = _ESCAPE.sub(lambda found: chr(ord(found[1]) - 1), part[1:]) if "\1" in part else part[1:]
+    text = _unescaped(part[1:])
     return text.encode("latin-1") if part[0] == _BYTES else text

@@ -66,7 +66,7 @@ class Rows:
         """Yield keys and values in the order of the keys, for `async for`. Later changes do not affect it.
 
         Args:
-            prefix: The start of the text keys, or the first items of the tuples; None for all rows.
+            prefix: The first items of the tuples, or the start of the text that keys begin with.
             after: Continue after this key, in the direction of the scan. It need not exist.
             limit: The maximum number of rows.
             reverse: Whether to start with the last key.
@@ -74,16 +74,18 @@ class Rows:
         turn = running_turn("rows.scan")
         if limit is not None and (type(limit) is not int or limit < 0):
             raise RefusedEffectError(f"invalid limit {limit!r:.60}: use a number of rows, from 0")
-        if prefix is not None and after is not None and isinstance(prefix, str) != isinstance(after, str):
-            raise RefusedEffectError(f"{after!r:.80} cannot follow {prefix!r:.80}: pass a row's whole key")
         start, position = ("" if each is None else encode_row_key(each) for each in (prefix, after))
+        if position and not position.startswith(start):
+            raise RefusedEffectError(f"after={after!r:.80} lacks the prefix {prefix!r:.80}: pass a whole key")
         return _Scan(turn, start, position, math.inf if limit is None else limit, reverse=bool(reverse))
 
 
 def _changing(function: str, key: RowKey) -> tuple[Effects, str]:
     turn = running_turn(function)
     turn.check_allows(function)
-    if (encoded := encode_row_key(key)) not in turn.rows:
+    if not (encoded := encode_row_key(key)):
+        raise RefusedEffectError("the key of a row cannot be (): give it an item")
+    if encoded not in turn.rows:
         turn.check_has_room()
     return turn, encoded
 

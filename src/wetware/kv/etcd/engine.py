@@ -15,6 +15,7 @@ import asyncio
 import contextlib
 import logging
 from functools import partial
+from itertools import accumulate
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LimitError, RemoteError, WetwareError
@@ -158,9 +159,11 @@ class EtcdEngine:
         while keys and sum(len(item.value) for item in items) <= MAX_TRANSACTION_BYTES:
             items += (await self.get(keys[:_SAMPLE_ITEMS]))[0]
             del keys[:_SAMPLE_ITEMS]
+        sizes = accumulate(len(item.value) for item in items)
+        count = max(sum(size <= MAX_TRANSACTION_BYTES for size in sizes), 1)
         if page.more and not items:  # they were deleted meanwhile
             return await self.page_back(prefix, before, limit)
-        return items, page.more or bool(keys)
+        return items[:count], page.more or bool(keys) or count < len(items)
 
     async def measure(self, prefix: str) -> tuple[int, int]:
         """See `Engine.measure`."""
