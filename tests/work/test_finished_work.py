@@ -27,8 +27,8 @@ from wetware.work.monitor import index as index_module
 from wetware.work.monitor import recount
 from wetware.work.monitor.follower import IndexFollower
 from wetware.work.monitor.index import result_state
-from wetware.work.monitor.reports import Query, list_page, overview
-from wetware.work.node import sweeper
+from wetware.work.monitor.reports import Query, list_page, overview, work_metrics
+from wetware.work.node import function_runner, sweeper
 from wetware.work.node.claimer import Claimer
 from wetware.work.node.function_runner import FunctionRunner
 from wetware.work.results import SUCCESS_PREFIX, pack
@@ -78,6 +78,7 @@ def count_reads(world):
     async def counted(name, method, *arguments, **options):
         response = await method(*arguments, **options)
         counts["events" if name == "events" else "items"] += len(response[0])
+        counts["pages"] += name == "page"
         return response
 
     for name in ("get", "page", "events"):
@@ -192,6 +193,46 @@ def test_retried_function_gets_the_answers_that_it_kept(order):
     simulate(scenario)
 
 
+@simulated
+async def test_many_small_queues_are_loaded_in_large_pages(world):
+    for queue in range(100):
+        write(world, {f"q{queue}/{kind}/{n}": b"" for kind in ("done", "runs") for n in range(20)})
+    reads = count_reads(world)
+    assert [item async for item in unfinished_work(world.records, ("job/",), lambda _: None)] == []
+    assert reads["pages"] <= 12
+
+
+def test_turn_that_a_reload_starts_sees_its_cancellation(monkeypatch):
+    seen = []
+
+    class Turn:
+        def __init__(self, runner, place, task, _version):
+            seen.append(runner.is_cancelled(place, task))
+
+        async def load_records(self):
+            await asyncio.Event().wait()
+
+    monkeypatch.setattr(function_runner, "FunctionTurn", Turn)
+
+    async def scenario(world):
+        runner = function_node(world)
+        await asyncio.sleep(1)
+        await runner.claimer._take_lease()
+        await asyncio.sleep(1)
+        world.store.cut, claimed = True, Function(holder=runner.claimer.mine)
+        write(
+            world,
+            {"function/f": claimed.content(), f"cancel/f/{claimed.instance_id}": b""},
+            "work/ada/functions/",
+        )
+        await asyncio.sleep(0.1)
+        world.store.cut = False
+        await asyncio.sleep(2)
+
+    simulate(scenario)
+    assert seen == [True]
+
+
 # --- expiry
 @pytest.mark.parametrize(
     "hint",
@@ -238,6 +279,33 @@ async def test_search_for_expired_results_is_paced_and_accounts_take_turns(world
     assert reads["items"] < 1500
     await asyncio.sleep(30)
     assert (stored(world, "work/ada/"), stored(world, "work/bob/")) == (0, 3 * 3000)
+
+
+def fill_other_accounts(world):
+    for account in range(30):
+        write(world, {f"{account}/q/old/{n}": Task(due=START + 86400).content() for n in range(250)}, "work/")
+
+
+@simulated
+async def test_result_that_is_known_to_be_due_does_not_wait_for_unread_queues(world):
+    fill_other_accounts(world)
+    finish_jobs(world, [0], due=START)
+    world.node()
+    await asyncio.sleep(2)
+    finish_jobs(world, [1], due=START + 10)
+    await asyncio.sleep(15)
+    assert stored(world, "work/ada/") == 0
+
+
+@simulated
+async def test_expiry_keeps_up_with_a_busy_queue_while_others_are_searched(world):
+    fill_other_accounts(world)
+    world.node()
+    for second in range(30):
+        expiry = Task(due=START + second + 2).content()
+        write(world, {f"q/old/{second:02}{n:03}": expiry for n in range(200)})
+        await asyncio.sleep(1)
+        assert stored(world, "work/ada/") <= 200 * 15
 
 
 @simulated
@@ -311,6 +379,7 @@ class monitor:  # noqa: N801
 def short_list(monkeypatch):
     for module in (index_module, recount):
         monkeypatch.setattr(module, "MAX_LISTED_RESULTS", 20)
+        monkeypatch.setattr(module, "SPARE_RESULTS", 0)
 
 
 def test_states_of_results_are_recognised():
@@ -363,6 +432,46 @@ def test_request_does_not_wait_for_a_long_count(monkeypatch):
             assert (page["counting"], page["latest"], page["total"]) == (False, None, 1000)
             await asyncio.sleep(600)
             assert reads["items"] == 0
+
+    simulate(scenario)
+
+
+def test_long_count_does_not_hide_the_failures_of_other_accounts(monkeypatch):
+    monkeypatch.setattr(recount, "PROMPT_RESULTS", 10)
+    monkeypatch.setattr(recount, "MAX_PAGE_ITEMS", 10)
+
+    async def scenario(world):
+        finish_jobs(world, range(1000))
+        finish_jobs(world, range(15), state="failed", queue="bob/q")
+        async with monitor(world) as seen:
+            await asyncio.sleep(1)
+            index = await seen.follower.index()
+
+            def metric(name):
+                return next(each.value for each in work_metrics(index, START) if each.name == name)
+
+            assert len(index.accounts["bob"]["q"].jobs.entries) == 15
+            assert metric("cluster_problems")["failed_jobs"] == 1
+            assert metric("cluster_jobs") == {"waiting": 0, "running": 0}
+            await asyncio.sleep(60)
+            assert (metric("cluster_jobs")["done"], metric("cluster_jobs")["failed"]) == (1000, 15)
+
+    simulate(scenario)
+
+
+@pytest.mark.usefixtures("short_list")
+def test_list_is_filled_up_only_after_its_spare_results_are_gone(monkeypatch):
+    for module in (index_module, recount):
+        monkeypatch.setattr(module, "SPARE_RESULTS", 4)
+
+    async def scenario(world):
+        finish_jobs(world, range(100))
+        async with monitor(world) as seen:
+            reads = count_reads(world)
+            for removed, listed, pages in (range(96, 100), 20, 0), ([95], 24, 1):
+                write(world, {f"q/done/{number:05}": None for number in removed})
+                await asyncio.sleep(60)
+                assert ((await seen.page())["total"], reads["pages"]) == (listed, pages)
 
     simulate(scenario)
 

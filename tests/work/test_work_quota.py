@@ -16,6 +16,7 @@ from wetware.work.core.records import QueueConfig, RecordKey
 from wetware.work.core.timetable import Timetable
 from wetware.work.node.claimer import Claimer
 from wetware.work.node.quota import WorkQuota
+from wetware.work.node.timer_runners import ScheduleRunner
 
 JOB_A, JOB_B, DONE_A = (f"work/ada/q/{key}" for key in ("job/a", "job/b", "done/a"))
 
@@ -125,6 +126,49 @@ def test_quota_is_exact_after_changes_that_overlap_its_measurements(monkeypatch,
         await quota.admit("ada", {JOB_A: bytes(free)})
 
     simulate(scenario)
+
+
+def change_during_measurement(world, changes):
+    measure = world.store.measure
+
+    async def measuring(prefix):
+        found = await measure(prefix)
+        while changes:
+            await store(world, *changes.pop(0))
+        return found
+
+    world.store.measure = measuring
+
+
+@pytest.mark.parametrize("key", [JOB_B, DONE_A])
+def test_writes_during_a_measurement_do_not_make_jobs_count_as_results(key):
+    async def scenario(world):
+        await store(world, JOB_A, bytes(950))
+        quota = await followed_quota(world, 1000)
+        change_during_measurement(world, [(key, bytes(100))])
+        assert await quota.exceeded_results_limit("ada") is None
+
+    simulate(scenario)
+
+
+@simulated
+async def test_only_the_latest_size_of_a_record_counts_during_a_measurement(world):
+    quota = await followed_quota(world, 1000)
+    change_during_measurement(world, [(JOB_A, bytes(400))] * 3 + [(DONE_A, bytes(400)), (DONE_A, None)])
+    await quota.admit("ada", {JOB_B: bytes(500)})
+    with pytest.raises(LimitError):
+        await quota.admit("ada", {JOB_B: bytes(600)})
+
+
+@simulated
+async def test_schedules_of_a_full_account_share_a_measurement(world):
+    for number in range(20):
+        await world.records.put(f"work/ada/q/every/{number}", Timetable(every=600.0, due=1e9).content())
+    measurements, quota = record_calls(world, "measure"), WorkQuota(world.records, {"ada": 100}.get)
+    world.tasks.append(asyncio.create_task(Claimer(world.records, "node", [ScheduleRunner], quota).run()))
+    await asyncio.sleep(30)
+    stored = [Timetable.read(item.value).due async for item in world.records.items("work/ada/")]
+    assert (stored, len(measurements)) == ([1e9 + 600] * 20, 1)
 
 
 class TestOnANode:

@@ -1,7 +1,7 @@
 """Reads the records of work without those that finished work leaves behind.
 
 Each kind of record has its own range of keys in each queue, so a reader can seek past a range. It needs no
-index, and reads at most a short page of each range that it skips. Invariants:
+index, and reads at most a page of each range that it skips. Invariants:
 
 1. A kind in `OF_ONE_FUNCTION` is read only for unfinished functions, because a failed one keeps such records.
 2. `changes_of_work` supplies those records when a finished function continues.
@@ -41,7 +41,7 @@ OF_ONE_FUNCTION: Final = (
     *(CANCEL_PREFIX, CHILD_PREFIX, STATE_PREFIX),
 )
 SHORT_PAGE_ITEMS: Final = 32
-"""The size of the page after a seek. It doubles while pages end with a wanted record."""
+"""The size of the first page. It doubles, until half of a page lies in the range that is skipped."""
 _LAST_CHARACTER: Final = "\U0010ffff"
 
 
@@ -58,7 +58,8 @@ async def _seeking(
         if not more:
             return
         after = seek(items[-1].key)
-        limit = min(2 * limit, MAX_PAGE_ITEMS) if after == items[-1].key else SHORT_PAGE_ITEMS
+        is_wasted = items[-1].key != after == seek(items[len(items) // 2].key)
+        limit = SHORT_PAGE_ITEMS if is_wasted else min(2 * limit, MAX_PAGE_ITEMS)
 
 
 async def records_of_kinds(

@@ -1,8 +1,8 @@
 """An in-memory index of the work records, updated one change at a time. No I/O.
 
 Counts and pages of jobs cost the same however many jobs there are. Items, values and output are not indexed.
-The index lists all unfinished work, and the latest `MAX_LISTED_RESULTS` results. It only counts the others,
-with the help of `recount.py`.
+The index lists all unfinished work, and at least the latest `MAX_LISTED_RESULTS` results. It only counts the
+others, with the help of `recount.py`.
 
 Tests: `tests/work/test_work_index.py`.
 """
@@ -70,7 +70,8 @@ if TYPE_CHECKING:
     from wetware.work.job_types import JobResult
 
 __all__ = ["FUNCTION_STATES", "JOB_STATES", "Counters", "Entry", "Table", "WorkGroup", "WorkIndex"]
-__all__ += ["LOADED_KINDS", "MAX_DETAIL_LENGTH", "MAX_LISTED_RESULTS", "result_state", "schedule_of"]
+__all__ += ["LOADED_KINDS", "MAX_DETAIL_LENGTH", "MAX_LISTED_RESULTS", "OUTCOMES", "SPARE_RESULTS"]
+__all__ += ["result_state", "schedule_of"]
 
 OUTCOMES: Final = ("done", "failed", "cancelled")
 JOB_STATES: Final = ("waiting", "running", *OUTCOMES)
@@ -78,6 +79,8 @@ FUNCTION_STATES: Final = ("waiting", "running", "suspended", *OUTCOMES)
 DURATION_BUCKETS: Final = (0.01, 0.05, 0.1, 0.5, 1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0)
 MAX_DETAIL_LENGTH: Final = 300
 MAX_LISTED_RESULTS: Final = 10_000
+SPARE_RESULTS: Final = 2_000
+"""How many more are listed, because filling the list up again reads all results."""
 MAX_COUNTED_MISSED_RUNS: Final = 100
 """The maximum number of missed runs counted for one gap: those of a cron line take time to compute."""
 _SCHEDULED_JOB_KEY_PATTERN: Final = re.compile(r"(.*) \d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", re.DOTALL)
@@ -321,6 +324,7 @@ class WorkIndex:
         self.counters: Counters | None = None
         self.revision = 0
         self._listed = SortedList()  # the version and the `RecordKey` of each listed result
+        self._is_filling = False  # whether a count lists results of any age, until the list is full
 
     def groups(self, account: str | None) -> list[WorkGroup]:
         """Return the `WorkGroup` objects of one account, or of all accounts if `account` is None."""
@@ -379,7 +383,8 @@ class WorkIndex:
             group.attempts.pop(place.key, None)
         elif entry is not None and entry.state in OUTCOMES:
             self._listed.add((entry.version, result))
-            if len(self._listed) > MAX_LISTED_RESULTS:
+            self._is_filling &= len(self._listed) < MAX_LISTED_RESULTS + SPARE_RESULTS
+            if len(self._listed) > MAX_LISTED_RESULTS + SPARE_RESULTS:
                 _, oldest = self._listed[0]
                 self._put(self._group_of(oldest), oldest, None)
 
@@ -391,11 +396,11 @@ class WorkIndex:
             table.needs_count = table.is_counting = True
 
     def tables_to_count(self) -> list[tuple[WorkGroup, Table]]:
-        """Return the tables whose counts may be wrong, or that have results for which the list has room."""
-        has_room = len(self._listed) < MAX_LISTED_RESULTS
+        """Return the tables whose counts may be wrong, or that have results that the list lacks."""
+        self._is_filling = len(self._listed) < MAX_LISTED_RESULTS
         tables = [(group, table) for group in self.groups(None) for table in (group.jobs, group.functions)]
         for _, table in tables:
-            table.needs_count |= has_room and bool(table.results) and bool(table.unlisted_states())
+            table.needs_count |= self._is_filling and bool(table.results) and bool(table.unlisted_states())
         return [(group, table) for group, table in tables if table.needs_count]
 
     def finish_count(self, group: WorkGroup, table: Table, correction: Counter[str], revision: int) -> None:
@@ -406,7 +411,7 @@ class WorkIndex:
 
     def would_list(self, version: int) -> bool:
         """Return whether a result with this version is one of the latest."""
-        return len(self._listed) < MAX_LISTED_RESULTS or version > self._listed[0][0]
+        return self._is_filling or (bool(self._listed) and version > self._listed[0][0])
 
     def has(self, place: RecordKey) -> bool:
         """Return whether a job or function is listed."""

@@ -17,11 +17,11 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.kv.core.transaction import MAX_PAGE_ITEMS
 from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX, DONE_PREFIX, RecordKey
-from wetware.work.monitor.index import MAX_LISTED_RESULTS, result_state
+from wetware.work.monitor.index import MAX_LISTED_RESULTS, SPARE_RESULTS, result_state
 from wetware.work.pacing import Pacer
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import AsyncIterator, Callable
 
     from wetware.kv.internal_records import InternalRecords
     from wetware.work.monitor.index import Table, WorkGroup, WorkIndex
@@ -61,13 +61,21 @@ class Recount:
         self._pacer = Pacer()
 
     async def run(self) -> None:
-        """Count, and then list the latest results."""
-        for group, table in self._index.tables_to_count():
-            await self._count(group, table)
-        for batch in batched(sorted(self._latest, reverse=True), _RECORDS_PER_READ, strict=False):
+        """Count, and list the latest results. Tables take turns, so a large one does not delay the others."""
+        counts = [self._count(group, table) for group, table in self._index.tables_to_count()]
+        while counts:
+            unfinished = [count for count in counts if await anext(count, False)]
+            if len(unfinished) < len(counts):
+                await self._list_latest()
+            counts = unfinished
+
+    async def _list_latest(self) -> None:
+        latest, self._latest = sorted(self._latest, reverse=True), []
+        for batch in batched(latest, _RECORDS_PER_READ, strict=False):
             await self._list({key: version for version, key in batch if self._index.would_list(version)})
 
-    async def _count(self, group: WorkGroup, table: Table) -> None:
+    async def _count(self, group: WorkGroup, table: Table) -> AsyncIterator[bool]:
+        """Count a table, and yield True between its pages."""
         async with self._watching:  # the watch counts the results after this revision
             until, before = self._index.revision, table.results.copy()
             table.needs_count, table.counted_until = False, math.inf
@@ -82,7 +90,7 @@ class Recount:
                     counted[state := result_state(table.result_kind, value)] += 1
                     if group.schedules:
                         group.note_run(key.removeprefix(prefix), state)
-                    is_full = len(self._latest) >= MAX_LISTED_RESULTS
+                    is_full = len(self._latest) >= MAX_LISTED_RESULTS + SPARE_RESULTS
                     (heapq.heappushpop if is_full else heapq.heappush)(self._latest, (version, key))
             after = items[-1].key if items else after
             self._read += len(items)
@@ -90,6 +98,8 @@ class Recount:
             if self._read > PROMPT_RESULTS:
                 self._on_long()
                 await asyncio.sleep(REST_FACTOR * took)
+            if more:
+                yield True
         counted.subtract(before)
         self._index.finish_count(group, table, counted, revision)
 

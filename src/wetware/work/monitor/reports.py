@@ -10,7 +10,7 @@ from wetware.base.metrics import Metric
 from wetware.errors import LocalError
 from wetware.work.core.functions import FUNCTION_PREFIX
 from wetware.work.core.records import JOB_PREFIX
-from wetware.work.monitor.index import FUNCTION_STATES, JOB_STATES, MAX_LISTED_RESULTS, schedule_of
+from wetware.work.monitor.index import FUNCTION_STATES, JOB_STATES, MAX_LISTED_RESULTS, OUTCOMES, schedule_of
 from wetware.work.monitor.ordering import first_in_order
 from wetware.work.monitor.problems import PROBLEM_KINDS, find_problems, service_problems, waiting_reason
 
@@ -85,6 +85,9 @@ def work_metrics(index: WorkIndex, now: float) -> list[Metric]:
     ]
     asked = [wait.since for group in groups for wait in group.approvals()]
     found = Counter(problem.kind for problem in find_problems(index, None, now))
+    if any(group.jobs.is_counting or group.functions.is_counting for group in groups):
+        for name in ("jobs", "functions"):  # their numbers of results would be too low
+            totals[name] = {state: count for state, count in totals[name].items() if state not in OUTCOMES}
     metrics = [
         Metric(
             "problems", "Problems that `ww ui` lists.", {kind: found[kind] for kind in PROBLEM_KINDS}, "kind"

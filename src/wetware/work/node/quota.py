@@ -61,7 +61,10 @@ class _Usage:
         stored, results: at least the bytes of all its records, and of its results; infinite until measured.
         sizes: the sizes of the latest records, oldest first.
         reserved: the sizes of the journal entries that the watch has not delivered yet.
-        written: the bytes that the watch has delivered since `written_after`, when a measurement began.
+        written: the latest sizes of the records that were written during the last measurement.
+        written_after: the revision at which that began.
+        measured_bytes: what it has found.
+        waiting_jobs: how many jobs wait for a measurement of the results.
         measurements: how often the account was measured.
         measured: the revisions at which the last measurement began and ended.
         measured_at, rests_until: when it ended, and when the next may begin, on the event loop's clock.
@@ -73,8 +76,10 @@ class _Usage:
     sizes: dict[str, int] = field(default_factory=dict)
     reserved: dict[str, int] = field(default_factory=dict)
     measured: tuple[int, int] = (0, 0)
-    written: int = 0
+    written: dict[RecordKey, int] = field(default_factory=dict)
     written_after: int = 0
+    measured_bytes: int = 0
+    waiting_jobs: int = 0
     measured_at: float = 0.0
     rests_until: float = 0.0
     measuring: asyncio.Lock = field(default_factory=asyncio.Lock)
@@ -84,6 +89,11 @@ class _Usage:
     def total(self) -> float:
         """The bytes that count against the quota."""
         return self.stored + sum(self.reserved.values())
+
+    @property
+    def written_results(self) -> int:
+        """The bytes of the results in `written`."""
+        return sum(size for place, size in self.written.items() if place.kind in _RESULT_PREFIXES)
 
 
 class WorkQuota:
@@ -121,11 +131,14 @@ class WorkQuota:
                 del usage.sizes[next(iter(usage.sizes))]
         if version <= usage.measured[0]:
             return
-        growth = size if version <= usage.measured[1] else size - before  # it may have been measured
-        usage.written += size if version > usage.written_after else 0
-        usage.stored += growth
+        counted = usage.written.pop(place, 0)
+        if is_late := version <= usage.measured[1]:  # the measurement may have missed its previous size
+            before = counted
+        if size and version > usage.written_after and (is_late or usage.measuring.locked()):
+            usage.written[place] = size
+        usage.stored += size - before
         if place.kind in _RESULT_PREFIXES:
-            usage.results += growth
+            usage.results += size - before
 
     async def _measure(self, account: str, usage: _Usage) -> None:
         """Make the totals current. Concurrent callers share a measurement that begins after their call."""
@@ -136,14 +149,16 @@ class WorkQuota:
                 return
             await asyncio.sleep(usage.rests_until - loop.time())
             first = await self._store.revision()
-            began, usage.written, usage.written_after = loop.time(), 0, first
+            began, usage.written, usage.written_after = loop.time(), {}, first
             try:
                 _, stored = await self._store.measure(prefix)
-                results = stored if stored < usage.quota else await self._measure_results(prefix)
-                last = await self._store.revision()
+                results, last = stored, await self._store.revision()
+                if usage.waiting_jobs and stored + usage.written_results >= usage.quota // 2:
+                    results, last = await self._measure_results(prefix), await self._store.revision()
             finally:  # also if the caller has given up
                 usage.rests_until = loop.time() + min(REST_FACTOR * (loop.time() - began), MAX_REST_SECONDS)
-            usage.stored, usage.results = stored + usage.written, results + usage.written
+            usage.stored, usage.measured_bytes = stored + sum(usage.written.values()), stored
+            usage.results = results + usage.written_results
             usage.measured, usage.measured_at = (first, last), loop.time()
             usage.measurements += 1
 
@@ -154,8 +169,13 @@ class WorkQuota:
                 total += (await self._store.measure(place.queue + place.kind))[1]
         return total
 
-    async def admit(self, account: str, puts: Mapping[str, bytes], deletes: Iterable[str] = ()) -> None:
-        """Raise `LimitError` if a transaction would take an account over its quota."""
+    async def admit(
+        self, account: str, puts: Mapping[str, bytes], deletes: Iterable[str] = (), *, promptly: bool = False
+    ) -> None:
+        """Raise `LimitError` if a transaction would take an account over its quota.
+
+        With `promptly`, a recent measurement is enough to refuse it, since other accounts wait as well.
+        """
         if (usage := self._account_usage(account)) is None or not puts:
             return
         growth = sum(_size(key, value) for key, value in puts.items())
@@ -164,7 +184,9 @@ class WorkQuota:
         replaced = await self._store.get_all({*puts, *deletes})
         if (growth := growth - sum(_size(item.key, item.value) for item in replaced)) <= 0:
             return
-        if usage.total + growth > usage.quota:
+        is_recent = asyncio.get_running_loop().time() < usage.measured_at + MAX_REST_SECONDS
+        was_full = usage.measurements and usage.measured_bytes + growth > usage.quota
+        if usage.total + growth > usage.quota and not (promptly and is_recent and was_full):
             await self._measure(account, usage)
         if (used := int(usage.total + growth)) > usage.quota:
             raise LimitError(
@@ -214,7 +236,11 @@ class WorkQuota:
         """
         if (usage := self._account_usage(account)) is None or usage.results < usage.quota:
             return None
-        await self._measure(account, usage)
+        usage.waiting_jobs += 1
+        try:
+            await self._measure(account, usage)
+        finally:
+            usage.waiting_jobs -= 1
         return None if usage.results < usage.quota else Limit("results", int(usage.results), usage.quota)
 
 

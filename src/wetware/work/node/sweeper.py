@@ -7,8 +7,8 @@ range page by page, deletes what is due, and learns the next time. Invariants:
 
 1. A node relies only on its own complete pass, and on the watch. A hint merely lets the first pass start in
    the middle, so that nodes that restart often still reach the end. A complete pass follows.
-2. Reading is paced, unless the node finds enough to delete. So an idle node stays idle, and expiry keeps up
-   with any rate of results. Accounts take turns.
+2. Reading is paced, except in ranges with enough to delete. So an idle node stays idle, and expiry keeps up
+   with any rate of results. The reasons for reading take turns, and so do the accounts with the same reason.
 3. A deletion is conditional on the record that was read, so nodes can sweep at the same time.
 
 Tests: `tests/work/test_finished_work.py`.
@@ -22,6 +22,7 @@ import itertools
 import logging
 import math
 from dataclasses import dataclass
+from enum import Enum, auto
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.versions import TooNewError
@@ -82,12 +83,23 @@ _CONCURRENT_FUNCTIONS: Final = 16
 _log: Final = logging.getLogger("wetware.jobs")
 
 
+class _Reason(Enum):
+    """Why a range is read."""
+
+    PRODUCTIVE = auto()  # its last page paid for itself, so it waits for no pause
+    DUE = auto()  # a record is known to have expired
+    UNREAD = auto()
+
+
 @dataclass(slots=True)
 class _Range:
     """The records of one kind in one queue.
 
     Attributes:
         due: when the next pass starts.
+        is_unread: whether it needs a pass even before that.
+        was_due: whether the current pass began after that time.
+        is_productive: whether the deletions of its last page paid for the reads.
         after: the last key of the current pass; empty between passes.
         pages: the number of pages that this pass has read.
         turn: when it was last read, as a sequence number.
@@ -96,11 +108,21 @@ class _Range:
     """
 
     due: float = math.inf
+    is_unread: bool = False
+    was_due: bool = False
+    is_productive: bool = False
     after: str = ""
     pages: int = 0
     turn: int = 0
     obstacle: str = ""
     reported: str = ""
+
+    def reason(self, now: float) -> _Reason | None:
+        """Return why the next page should be read now, or None."""
+        is_due = self.due <= now or (self.was_due and bool(self.after))
+        if not (is_due or self.after or self.is_unread):
+            return None
+        return _Reason.PRODUCTIVE if self.is_productive else _Reason.DUE if is_due else _Reason.UNREAD
 
 
 def _expiry(kind: str, value: bytes) -> float:
@@ -142,14 +164,16 @@ class Sweeper:
         self._may_delete = may_delete
         self._report = report
         self._ranges: dict[RecordKey, _Range] = {}
-        self._turns: dict[str, int] = {}  # by account
+        self._turns: dict[_Reason | tuple[_Reason, str], int] = {}  # by reason, and by reason and account
+        self._pauses_until = 0.0  # on the event loop's clock
         self._sequence = itertools.count(1)
         self._changed = asyncio.Event()
 
     def on_unread(self, place: RecordKey) -> None:
         """Note that a queue has records of this kind, which the node has not read."""
         if place.kind in (*_EXPIRING_KINDS, *_LEFTOVER_KINDS):
-            self._sweep_by(place, -math.inf)
+            self._sweep_by(place, math.inf).is_unread = True
+            self._changed.set()
 
     def on_change(self, place: RecordKey, value: bytes | None) -> None:
         """Note a changed record. `value` is None if it was deleted."""
@@ -174,43 +198,52 @@ class Sweeper:
                 break
             await asyncio.sleep(RETRY_DELAY_SECONDS)
         while True:
-            place, pause = await self._next_range(), RETRY_DELAY_SECONDS
+            place, delay = await self._next_range(), RETRY_DELAY_SECONDS
             try:
-                pause = await self._step(place)
+                await self._step(place)
+                delay = 0.0
             except BrokenError, ClosedError:
                 pass
             except WetwareError as error:
                 _log.warning("cannot delete the expired records of %s for now: %s", place, error)
                 self._sweep_by(place, self._now() + FAILED_PASS_DELAY_SECONDS).after = ""
-            await asyncio.sleep(pause)
+            await asyncio.sleep(delay)
 
     async def _read_hints(self) -> None:
         async for hint in self._store.items(HINT_PREFIX):
             place = RecordKey.parse(hint.key.removeprefix(HINT_PREFIX))
             if place is not None and place.kind in (*_EXPIRING_KINDS, *_LEFTOVER_KINDS):
-                known = self._sweep_by(place, -math.inf)
+                known = self._sweep_by(place, math.inf)
+                known.is_unread = True
                 known.after = f"{place.queue}{place.kind}{hint.value.decode(errors='replace') or ' '}"
 
     async def _next_range(self) -> RecordKey:
         """Wait until a range needs to be read, and return the one whose turn it is."""
         while True:
             self._changed.clear()
-            now, ranges = self._now(), self._ranges
-            ready = [place for place, each in ranges.items() if each.after or each.due <= now]
+            now, ranges, turns = self._now(), self._ranges, self._turns
+            pause = self._pauses_until - asyncio.get_running_loop().time()
+            ready = [
+                (turns.get(reason, 0), turns.get((reason, place.account), 0), each.turn, place, reason)
+                for place, each in ranges.items()
+                if (pause <= 0 or each.is_productive) and (reason := each.reason(now))
+            ]
             if ready and self._may_delete():
-                place = min(ready, key=lambda each: (self._turns.get(each.account, 0), ranges[each].turn))
-                self._turns[place.account] = ranges[place].turn = next(self._sequence)
+                *_, place, reason = min(ready)
+                turns[reason] = turns[reason, place.account] = ranges[place].turn = next(self._sequence)
                 return place
-            first = min((each.due for each in ranges.values()), default=math.inf)
+            dues = [each.due - now for each in ranges.values() if pause <= 0 or each.is_productive]
             with contextlib.suppress(TimeoutError):
-                wait = RETRY_DELAY_SECONDS if ready else min(first - now, MAX_SLEEP_SECONDS)
+                longest = pause if pause > 0 else MAX_SLEEP_SECONDS
+                wait = RETRY_DELAY_SECONDS if ready else min([longest, *dues])
                 async with asyncio.timeout(wait if ranges else None):
                     await self._changed.wait()
 
-    async def _step(self, place: RecordKey) -> float:
-        """Sweep the next page of a range, and return how long to pause."""
+    async def _step(self, place: RecordKey) -> None:
+        """Sweep the next page of a range, and extend the pause by its cost."""
         known, prefix, expires = self._ranges[place], str(place), place.kind in _EXPIRING_KINDS
         if not known.after:  # from here on, `due` collects the time of the next pass
+            known.is_unread, known.was_due = False, known.due <= self._now()
             known.after, known.due, known.pages, known.obstacle = prefix, math.inf, 0, ""
         items, more, _ = await self._store.page(prefix, known.after, PAGE_ITEMS, values=expires)
         expired = self._expired(place, items) if expires else await self._leftovers(place, items)
@@ -229,10 +262,12 @@ class Sweeper:
         if not known.after and known.obstacle != known.reported:
             known.reported = known.obstacle
             self._report(place, known.obstacle)
-        if not known.after and known.due == math.inf:
+        if not (known.after or known.is_unread) and known.due == math.inf:
             del self._ranges[place]
         read = 10 + len(items) + sum(len(item.value) for item in items) // 1000
-        return max(read - deleted * READS_PER_DELETION, 0) * SECONDS_PER_RECORD
+        pause = max(read - deleted * READS_PER_DELETION, 0) * SECONDS_PER_RECORD
+        known.is_productive = not pause
+        self._pauses_until = max(self._pauses_until, asyncio.get_running_loop().time()) + pause
 
     async def _write_hint(self, prefix: str, after: str | None) -> None:
         store, key = self._store.with_space(Space.NEW_DATA), HINT_PREFIX + prefix

@@ -60,7 +60,7 @@ class ScheduleRunner(TaskRunner[Timetable]):
         runs = AttemptHistory(instance="scheduled")
         put = {str(added): job.content(), added.sibling(ATTEMPT_HISTORY_PREFIX): runs.content()}
         try:
-            await self.claimer.quota.admit(place.account, put)
+            await self.claimer.quota.admit(place.account, put, promptly=True)
         except LimitError as error:
             _log.warning("the schedule %s adds no job for %s: %s", place.key, run_time, error)
             put = {}
