@@ -188,9 +188,10 @@ async def history(seed, monkeypatch, crash_points=CRASH_POINTS, crash_chance=0.0
     monkeypatch.setattr(function_turn, "probe_capacity", succeed)
 
     async def key_maker(_node, _given, next_key, journal, **_options):
-        return next_key, journal
+        return SimpleNamespace(keys=(next_key, journal), env=None)
 
     monkeypatch.setattr(function_turn, "resolve_spec", key_maker)
+    monkeypatch.setattr(function_turn, "changed", lambda spec, **_: spec.keys)
     monkeypatch.setattr(function_turn, "Session", lambda _node, keys, start: Session(cluster, start, *keys))
 
     async def release(cid, _account):
