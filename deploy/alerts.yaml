@@ -82,11 +82,13 @@ groups:
         annotations:
           summary: A voter of the key-value store is unreachable. `ww kv status` names it.
       - alert: WetwareStoreUnavailable
-        expr: max by (job, cluster) (wetware_store_has_quorum * wetware_store_has_leader) == 0
+        expr: >-
+          max by (job, cluster) (wetware_store_has_quorum * wetware_store_has_leader) == 0
+          or min by (job, cluster) (wetware_store_is_reachable) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The key-value store has no quorum or no leader, so no work starts. Restart its voters.
+          summary: The key-value store is unavailable, so no work starts. See `ww kv status`.
       - alert: WetwareStoreReplicaLagging
         expr: max by (job, cluster) (wetware_store_committed_index) - on (job, cluster) group_right wetware_store_applied_index > 10000
         for: 10m

@@ -104,6 +104,13 @@ tests:
     promql_expr_test:
       - *quiet
       - {expr: *firing, eval_time: 40m, exp_samples: [{labels: '{alertname="WetwareStoreUnavailable"}', value: 1}]}
+  - name: WetwareStoreUnavailable
+    interval: 1m
+    input_series:
+      - {series: 'wetware_store_is_reachable', values: 1x19 0 1 0x40}
+    promql_expr_test:
+      - *quiet
+      - {expr: *firing, eval_time: 40m, exp_samples: [{labels: '{alertname="WetwareStoreUnavailable"}', value: 1}]}
   - name: WetwareStoreReplicaLagging
     interval: 1m
     input_series:

@@ -43,16 +43,16 @@ def test_stored_form_never_changes():
     assert encode_row_key(("a\0\1", b"\xff", 0, 255, -1, -16)) == "sa\1\1\1\2\0b\xff\0iI0\0iJff\0iGf\0iFf0\0"
 
 
-def test_enum_members_and_booleans_count_as_their_values():
+def test_lists_enum_members_and_booleans_count_as_their_values():
     key = enum.StrEnum("Name", ["ada"]).ada, enum.IntEnum("Number", ["one"]).one, True
-    assert encode_row_key(key) == encode_row_key(("ada", 1, 1))
+    assert encode_row_key(key) == encode_row_key(["ada", 1, 1])
 
 
 @pytest.mark.parametrize(
     ("key", "remedy"),
     [
         (7, r"write \(7,\)"),
-        (["a"], "use text or a tuple"),
+        ({"a"}, "use text or a tuple"),
         (("a", 1.5), "such as cents"),
         ((None,), "cannot contain None"),
         ((2**128,), "128 bits"),

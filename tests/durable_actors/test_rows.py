@@ -74,6 +74,10 @@ class Table:
     async def misuse(self, how):
         if how == "await":
             return "found" if keyed.rows.get("a") else "missing"
+        if how == "none":
+            return keyed.rows.get("a") is None
+        if how == "deleted":
+            keyed.delete()
         return keyed.rows.put("a", open if how == "type" else "x" * 800_000)
 
     def grow(self):
@@ -138,6 +142,8 @@ async def test_failed_call_changes_no_row_and_errors_name_the_remedy(tables):
         (lambda: table.change([(key, "x" * 600_000) for key in "ab"]), "for its rows.*in a message"),
         (table.put_while_reading, "read-only"),
         (lambda: table.misuse("await"), "add `await`"),
+        (lambda: table.misuse("none"), "add `await`"),
+        (lambda: table.misuse("deleted"), "would be lost"),
         (lambda: table.misuse("type"), "cannot save the row 'a'"),
         (lambda: table.misuse("size"), "divide it"),
         (lambda: table.scan(prefix=("a",), after=(1,)), "pass a whole key"),

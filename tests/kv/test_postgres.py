@@ -403,7 +403,8 @@ def test_cluster_reports_its_store_and_never_the_password(fleet, postgres_server
     assert "PostgreSQL's own backups hold no blobs" in words["doctor"]
     assert f"PostgreSQL at 127.0.0.1:{dead}" in words["doctor"]
     assert all(
-        f"wetware_store_{name}" in shown["metrics"] for name in ("keys", "size_bytes", "size_max_bytes")
+        f"wetware_store_{name}" in shown["metrics"]
+        for name in ("keys", "size_bytes", "size_max_bytes", "is_reachable 1")
     )
     assert "promote a standby" in words["kv recover"]
     assert "manages its own members" in words["kv remove anna"]

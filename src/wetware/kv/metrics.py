@@ -1,24 +1,30 @@
 """The metrics of the key-value store.
 
-They come from this node's local state, so they are available even without a quorum.
+They are available even without a quorum, and during an outage of etcd or PostgreSQL.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+import asyncio
+import contextlib
+from typing import TYPE_CHECKING, Final
 
 from wetware.base.metrics import Metric
+from wetware.errors import WetwareError
 from wetware.kv.core.keyspace import MAX_STORE_BYTES
 from wetware.kv.external import StoreSize
 
 if TYPE_CHECKING:
     from wetware.kv.cluster_store import ClusterStore
+    from wetware.kv.external import ExternalEngine
 
-__all__ = ["store_metrics"]
+__all__ = ["external_metrics", "store_metrics"]
+
+PROBE_SECONDS: Final = 1.5
 
 
-def store_metrics(store: ClusterStore, external: StoreSize | None = None) -> list[Metric]:
-    """Return the write latency, and the state of this node's replica or the size of an external store."""
+def store_metrics(store: ClusterStore) -> list[Metric]:
+    """Return the write latency, and the state of this node's replica."""
     operations = store.service.operations
     warnings = [] if operations is None else operations.report()["problems"]
     metrics = [
@@ -33,7 +39,7 @@ def store_metrics(store: ClusterStore, external: StoreSize | None = None) -> lis
         metrics += store.blobs.bucket.bucket.metrics()
     engine = store.own.engine
     if engine is None:
-        return metrics if external is None else [*metrics, *_size_metrics(external)]
+        return metrics
     status, keyspace = engine.node.status(), engine.keyspace
     reachable = len({*store.live_members, status.id}.intersection(status.voters))
     working = reachable - bool(store.own.failure and status.id in status.voters)
@@ -49,6 +55,18 @@ def store_metrics(store: ClusterStore, external: StoreSize | None = None) -> lis
         Metric("store_applied_index", "The last log entry that the replica has applied.", status.applied),
         *_size_metrics(StoreSize(keyspace.size, MAX_STORE_BYTES, len(keyspace))),
     ]
+
+
+async def external_metrics(engine: ExternalEngine) -> list[Metric]:
+    """Return whether etcd or PostgreSQL serves this node, and the store's size."""
+    is_reachable, size = False, None
+    with contextlib.suppress(WetwareError, TimeoutError):
+        async with asyncio.timeout(PROBE_SECONDS):
+            await engine.get(())
+            is_reachable = True
+            size = await engine.size()
+    reachable = Metric("store_is_reachable", "1 if etcd or PostgreSQL serves this node.", is_reachable)
+    return [reachable, *([] if size is None else _size_metrics(size))]
 
 
 def _size_metrics(size: StoreSize) -> list[Metric]:

@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 from collections import defaultdict
 from functools import cached_property
+from itertools import batched
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.admin.nodes import NodeRow
@@ -313,13 +314,22 @@ class ClusterCheckRunner:
                 health = ClusterHealth(Fleet(client, [], self._options["timeout"]))
                 if client.session.view:  # the store and the work can be checked without it
                     await health.refresh()
-                for name, check in CLUSTER_CHECKS.items():
+
+                async def run(name: str) -> None:
                     try:
-                        outcomes[name] = await check(health)
+                        outcomes[name] = await CLUSTER_CHECKS[name](health)
                     except BrokenError as error:  # the cluster has failed, not the request
                         outcomes[name] = "wrong", f"cannot check: {error}", ""
                     except WetwareError as error:  # the account lacks a grant
                         outcomes[name] = "missing", f"cannot check: {error}", ""
+
+                await run("store")
+                # In an outage of the store, each of the others waits for its own timeout.
+                count = len(CLUSTER_CHECKS) if outcomes["store"][0] == "wrong" else 1
+                for names in batched(
+                    [name for name in CLUSTER_CHECKS if name != "store"], count, strict=False
+                ):
+                    await asyncio.gather(*map(run, names))
         except WetwareError as error:
             failed: Outcome = "wrong", f"cannot check: {error}", ""
             return dict.fromkeys(CLUSTER_CHECKS, failed) | outcomes

@@ -31,6 +31,7 @@ class Effects:
         kept_events: How many events the log keeps; -1 for all.
         rows: The changed rows, by their encoded keys. A deleted one is empty.
         stored_rows: Reads the others; None if there are none.
+        unstarted_reads: How many calls of `rows.get` have not been awaited.
     """
 
     def __init__(
@@ -49,6 +50,7 @@ class Effects:
         self.kept_events = -1
         self.rows: dict[str, bytes] = {}
         self.stored_rows: Rows | None = None
+        self.unstarted_reads = 0
         self.is_deleted = False
         self.has_ended = False
 

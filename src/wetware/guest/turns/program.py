@@ -204,6 +204,10 @@ class _TurnServer(Turns_Server):
                 f"{turn.method} has left {named} unfinished, so it has changed nothing: wait for that, or "
                 "use `keyed.send` for later work"
             )
+        if turn.unstarted_reads:  # a test such as `is None` has then given the wrong answer
+            raise RefusedEffectError(
+                f"{turn.method} has not awaited `keyed.rows.get`, so it has changed nothing: add `await`"
+            )
         if turn.is_deleted:
             return _results(turn, reply, b"")
         after = self._format.dump(actor)

@@ -33,7 +33,7 @@ def encode_row_key(key: object) -> str:
     """Return the stored form of a key, or of the prefix of keys. Raises `RefusedEffectError`."""
     if isinstance(key, str):
         encoded = _encode_part(key)
-    elif isinstance(key, tuple):
+    elif isinstance(key, tuple | list):  # as JSON brings it
         encoded = "".join([_encode_part(part) + _END for part in key])
     else:
         remedy = f"write ({key!r:.40},)" if isinstance(key, int | bytes) else "use text or a tuple"

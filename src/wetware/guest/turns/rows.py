@@ -40,11 +40,17 @@ class Rows:
 
     def get(self, key: RowKey, default: object = None) -> Coroutine[object, object, object]:
         """Return a copy of a row's value, or `default` if there is no such row. It needs `await`."""
-        return Call(_get(running_turn("rows.get"), key, encode_row_key(key), default))
+        turn, encoded = running_turn("rows.get"), encode_row_key(key)
+        turn.unstarted_reads += 1
+        return Call(_get(turn, key, encoded, default))
 
     def put(self, key: RowKey, value: object) -> None:
         """Store a copy of a value. It needs no `await`."""
         turn, encoded = _changing("rows.put", key)
+        if turn.is_deleted:
+            raise RefusedEffectError(
+                f"{turn.method} deletes its key, so the row {key!r:.80} would be lost: put it in another call"
+            )
         turn.rows[encoded] = turn.format.dump_row(turn.actor, key, value)
 
     def delete(self, key: RowKey) -> None:
@@ -91,6 +97,7 @@ def _changing(function: str, key: RowKey) -> tuple[Effects, str]:
 
 
 async def _get(turn: Effects, key: RowKey, encoded: str, default: object) -> object:
+    turn.unstarted_reads -= 1
     content = turn.rows.get(encoded)
     if content is None and turn.stored_rows is not None:
         stored = bytes((await turn.stored_rows.get(key=encoded)).value)
