@@ -20,7 +20,8 @@ if TYPE_CHECKING:
 
 __all__ = ["external_metrics", "store_metrics"]
 
-PROBE_SECONDS: Final = 1.5
+PROBE_SECONDS: Final = 1.0
+"""Less than a scrape waits for a feature."""
 
 
 def store_metrics(store: ClusterStore) -> list[Metric]:
