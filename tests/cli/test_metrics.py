@@ -113,6 +113,7 @@ async def test_exported_metrics_match_those_in_the_alert_rules_the_dashboard_and
     exported = set(NAME.findall(" ".join(samples)))
     for file in ("alerts.yaml", "grafana.json"):
         used = set(NAME.findall((DEPLOY / file).read_text())) - {"wetware_cluster_"}
+        used.discard("wetware_store_is_reachable")  # see test_postgres.py
         assert {name for name in used if "_gateway_" not in name} <= exported  # see test_deployments.py
     reference = (DEPLOY.parent / "docs" / "reference/monitoring.md").read_text()
     families = {re.sub("_(bucket|count|sum)$", "", name) for name in exported}
