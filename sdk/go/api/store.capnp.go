@@ -88,7 +88,7 @@ func (c Store) Watch(ctx context.Context, params func(Store_watch_Params) error)
 		},
 	}
 	if params != nil {
-		s.ArgsSize = capnp.ObjectSize{DataSize: 8, PointerCount: 1}
+		s.ArgsSize = capnp.ObjectSize{DataSize: 16, PointerCount: 2}
 		s.PlaceArgs = func(s capnp.Struct) error { return params(Store_watch_Params(s)) }
 	}
 
@@ -217,6 +217,46 @@ func (c Store) Remake(ctx context.Context, params func(Store_remake_Params) erro
 
 }
 
+func (c Store) Measure(ctx context.Context, params func(Store_measure_Params) error) (Store_measure_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0xda182c6dd6978577,
+			MethodID:      10,
+			InterfaceName: "store.capnp:Store",
+			MethodName:    "measure",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 1}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(Store_measure_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return Store_measure_Results_Future{Future: ans.Future()}, release
+
+}
+
+func (c Store) ListBack(ctx context.Context, params func(Store_listBack_Params) error) (Store_listBack_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0xda182c6dd6978577,
+			MethodID:      11,
+			InterfaceName: "store.capnp:Store",
+			MethodName:    "listBack",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 8, PointerCount: 2}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(Store_listBack_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return Store_listBack_Results_Future{Future: ans.Future()}, release
+
+}
+
 func (c Store) WaitStreaming() error {
 	return capnp.Client(c).WaitStreaming()
 }
@@ -309,6 +349,10 @@ type Store_Server interface {
 	RemoveMember(context.Context, Store_removeMember) error
 
 	Remake(context.Context, Store_remake) error
+
+	Measure(context.Context, Store_measure) error
+
+	ListBack(context.Context, Store_listBack) error
 }
 
 // Store_NewServer creates a new Server from an implementation of Store_Server.
@@ -327,7 +371,7 @@ func Store_ServerToClient(s Store_Server) Store {
 // This can be used to create a more complicated Server.
 func Store_Methods(methods []server.Method, s Store_Server) []server.Method {
 	if cap(methods) == 0 {
-		methods = make([]server.Method, 0, 10)
+		methods = make([]server.Method, 0, 12)
 	}
 
 	methods = append(methods, server.Method{
@@ -447,6 +491,30 @@ func Store_Methods(methods []server.Method, s Store_Server) []server.Method {
 		},
 		Impl: func(ctx context.Context, call *server.Call) error {
 			return s.Remake(ctx, Store_remake{call})
+		},
+	})
+
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0xda182c6dd6978577,
+			MethodID:      10,
+			InterfaceName: "store.capnp:Store",
+			MethodName:    "measure",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.Measure(ctx, Store_measure{call})
+		},
+	})
+
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0xda182c6dd6978577,
+			MethodID:      11,
+			InterfaceName: "store.capnp:Store",
+			MethodName:    "listBack",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.ListBack(ctx, Store_listBack{call})
 		},
 	})
 
@@ -621,6 +689,40 @@ func (c Store_remake) Args() Store_remake_Params {
 func (c Store_remake) AllocResults() (Store_remake_Results, error) {
 	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 1})
 	return Store_remake_Results(r), err
+}
+
+// Store_measure holds the state for a server call to Store.measure.
+// See server.Call for documentation.
+type Store_measure struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c Store_measure) Args() Store_measure_Params {
+	return Store_measure_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c Store_measure) AllocResults() (Store_measure_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 16, PointerCount: 0})
+	return Store_measure_Results(r), err
+}
+
+// Store_listBack holds the state for a server call to Store.listBack.
+// See server.Call for documentation.
+type Store_listBack struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c Store_listBack) Args() Store_listBack_Params {
+	return Store_listBack_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c Store_listBack) AllocResults() (Store_listBack_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	return Store_listBack_Results(r), err
 }
 
 // Store_List is a list of Store.
@@ -912,6 +1014,14 @@ func (s Store_list_Params) Since() uint64 {
 
 func (s Store_list_Params) SetSince(v uint64) {
 	capnp.Struct(s).SetUint64(8, v)
+}
+
+func (s Store_list_Params) KeysOnly() bool {
+	return capnp.Struct(s).Bit(32)
+}
+
+func (s Store_list_Params) SetKeysOnly(v bool) {
+	capnp.Struct(s).SetBit(32, v)
 }
 
 // Store_list_Params_List is a list of Store_list_Params.
@@ -1235,12 +1345,12 @@ type Store_watch_Params capnp.Struct
 const Store_watch_Params_TypeID = 0x8a390f591fd4e872
 
 func NewStore_watch_Params(s *capnp.Segment) (Store_watch_Params, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 2})
 	return Store_watch_Params(st), err
 }
 
 func NewRootStore_watch_Params(s *capnp.Segment) (Store_watch_Params, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 2})
 	return Store_watch_Params(st), err
 }
 
@@ -1302,12 +1412,44 @@ func (s Store_watch_Params) SetSince(v uint64) {
 	capnp.Struct(s).SetUint64(0, v)
 }
 
+func (s Store_watch_Params) KeysOnly() bool {
+	return capnp.Struct(s).Bit(64)
+}
+
+func (s Store_watch_Params) SetKeysOnly(v bool) {
+	capnp.Struct(s).SetBit(64, v)
+}
+
+func (s Store_watch_Params) Only() (capnp.TextList, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return capnp.TextList(p.List()), err
+}
+
+func (s Store_watch_Params) HasOnly() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s Store_watch_Params) SetOnly(v capnp.TextList) error {
+	return capnp.Struct(s).SetPtr(1, v.ToPtr())
+}
+
+// NewOnly sets the only field to a newly
+// allocated capnp.TextList, preferring placement in s's segment.
+func (s Store_watch_Params) NewOnly(n int32) (capnp.TextList, error) {
+	l, err := capnp.NewTextList(capnp.Struct(s).Segment(), n)
+	if err != nil {
+		return capnp.TextList{}, err
+	}
+	err = capnp.Struct(s).SetPtr(1, l.ToPtr())
+	return l, err
+}
+
 // Store_watch_Params_List is a list of Store_watch_Params.
 type Store_watch_Params_List = capnp.StructList[Store_watch_Params]
 
 // NewStore_watch_Params creates a new list of Store_watch_Params.
 func NewStore_watch_Params_List(s *capnp.Segment, sz int32) (Store_watch_Params_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 16, PointerCount: 2}, sz)
 	return capnp.StructList[Store_watch_Params](l), err
 }
 
@@ -2431,6 +2573,371 @@ func (f Store_remake_Results_Future) Struct() (Store_remake_Results, error) {
 }
 func (p Store_remake_Results_Future) Store() Store {
 	return Store(p.Future.Field(0, nil).Client())
+}
+
+type Store_measure_Params capnp.Struct
+
+// Store_measure_Params_TypeID is the unique identifier for the type Store_measure_Params.
+const Store_measure_Params_TypeID = 0x9b28320afb8c4131
+
+func NewStore_measure_Params(s *capnp.Segment) (Store_measure_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Store_measure_Params(st), err
+}
+
+func NewRootStore_measure_Params(s *capnp.Segment) (Store_measure_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Store_measure_Params(st), err
+}
+
+func ReadRootStore_measure_Params(msg *capnp.Message) (Store_measure_Params, error) {
+	root, err := msg.Root()
+	return Store_measure_Params(root.Struct()), err
+}
+
+func (s Store_measure_Params) String() string {
+	str, _ := text.Marshal(0x9b28320afb8c4131, capnp.Struct(s))
+	return str
+}
+
+func (s Store_measure_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Store_measure_Params) DecodeFromPtr(p capnp.Ptr) Store_measure_Params {
+	return Store_measure_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Store_measure_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Store_measure_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Store_measure_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Store_measure_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Store_measure_Params) Prefix() (string, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.Text(), err
+}
+
+func (s Store_measure_Params) HasPrefix() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Store_measure_Params) PrefixBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.TextBytes(), err
+}
+
+func (s Store_measure_Params) SetPrefix(v string) error {
+	return capnp.Struct(s).SetText(0, v)
+}
+
+// Store_measure_Params_List is a list of Store_measure_Params.
+type Store_measure_Params_List = capnp.StructList[Store_measure_Params]
+
+// NewStore_measure_Params creates a new list of Store_measure_Params.
+func NewStore_measure_Params_List(s *capnp.Segment, sz int32) (Store_measure_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1}, sz)
+	return capnp.StructList[Store_measure_Params](l), err
+}
+
+// Store_measure_Params_Future is a wrapper for a Store_measure_Params promised by a client call.
+type Store_measure_Params_Future struct{ *capnp.Future }
+
+func (f Store_measure_Params_Future) Struct() (Store_measure_Params, error) {
+	p, err := f.Future.Ptr()
+	return Store_measure_Params(p.Struct()), err
+}
+
+type Store_measure_Results capnp.Struct
+
+// Store_measure_Results_TypeID is the unique identifier for the type Store_measure_Results.
+const Store_measure_Results_TypeID = 0xd381f08e98f86c5e
+
+func NewStore_measure_Results(s *capnp.Segment) (Store_measure_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 0})
+	return Store_measure_Results(st), err
+}
+
+func NewRootStore_measure_Results(s *capnp.Segment) (Store_measure_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 0})
+	return Store_measure_Results(st), err
+}
+
+func ReadRootStore_measure_Results(msg *capnp.Message) (Store_measure_Results, error) {
+	root, err := msg.Root()
+	return Store_measure_Results(root.Struct()), err
+}
+
+func (s Store_measure_Results) String() string {
+	str, _ := text.Marshal(0xd381f08e98f86c5e, capnp.Struct(s))
+	return str
+}
+
+func (s Store_measure_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Store_measure_Results) DecodeFromPtr(p capnp.Ptr) Store_measure_Results {
+	return Store_measure_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Store_measure_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Store_measure_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Store_measure_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Store_measure_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Store_measure_Results) Keys() uint64 {
+	return capnp.Struct(s).Uint64(0)
+}
+
+func (s Store_measure_Results) SetKeys(v uint64) {
+	capnp.Struct(s).SetUint64(0, v)
+}
+
+func (s Store_measure_Results) Size() uint64 {
+	return capnp.Struct(s).Uint64(8)
+}
+
+func (s Store_measure_Results) SetSize(v uint64) {
+	capnp.Struct(s).SetUint64(8, v)
+}
+
+// Store_measure_Results_List is a list of Store_measure_Results.
+type Store_measure_Results_List = capnp.StructList[Store_measure_Results]
+
+// NewStore_measure_Results creates a new list of Store_measure_Results.
+func NewStore_measure_Results_List(s *capnp.Segment, sz int32) (Store_measure_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 16, PointerCount: 0}, sz)
+	return capnp.StructList[Store_measure_Results](l), err
+}
+
+// Store_measure_Results_Future is a wrapper for a Store_measure_Results promised by a client call.
+type Store_measure_Results_Future struct{ *capnp.Future }
+
+func (f Store_measure_Results_Future) Struct() (Store_measure_Results, error) {
+	p, err := f.Future.Ptr()
+	return Store_measure_Results(p.Struct()), err
+}
+
+type Store_listBack_Params capnp.Struct
+
+// Store_listBack_Params_TypeID is the unique identifier for the type Store_listBack_Params.
+const Store_listBack_Params_TypeID = 0xd21180fd53ae1a64
+
+func NewStore_listBack_Params(s *capnp.Segment) (Store_listBack_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	return Store_listBack_Params(st), err
+}
+
+func NewRootStore_listBack_Params(s *capnp.Segment) (Store_listBack_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	return Store_listBack_Params(st), err
+}
+
+func ReadRootStore_listBack_Params(msg *capnp.Message) (Store_listBack_Params, error) {
+	root, err := msg.Root()
+	return Store_listBack_Params(root.Struct()), err
+}
+
+func (s Store_listBack_Params) String() string {
+	str, _ := text.Marshal(0xd21180fd53ae1a64, capnp.Struct(s))
+	return str
+}
+
+func (s Store_listBack_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Store_listBack_Params) DecodeFromPtr(p capnp.Ptr) Store_listBack_Params {
+	return Store_listBack_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Store_listBack_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Store_listBack_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Store_listBack_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Store_listBack_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Store_listBack_Params) Prefix() (string, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.Text(), err
+}
+
+func (s Store_listBack_Params) HasPrefix() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Store_listBack_Params) PrefixBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.TextBytes(), err
+}
+
+func (s Store_listBack_Params) SetPrefix(v string) error {
+	return capnp.Struct(s).SetText(0, v)
+}
+
+func (s Store_listBack_Params) Before() (string, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return p.Text(), err
+}
+
+func (s Store_listBack_Params) HasBefore() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s Store_listBack_Params) BeforeBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return p.TextBytes(), err
+}
+
+func (s Store_listBack_Params) SetBefore(v string) error {
+	return capnp.Struct(s).SetText(1, v)
+}
+
+func (s Store_listBack_Params) Limit() uint32 {
+	return capnp.Struct(s).Uint32(0)
+}
+
+func (s Store_listBack_Params) SetLimit(v uint32) {
+	capnp.Struct(s).SetUint32(0, v)
+}
+
+// Store_listBack_Params_List is a list of Store_listBack_Params.
+type Store_listBack_Params_List = capnp.StructList[Store_listBack_Params]
+
+// NewStore_listBack_Params creates a new list of Store_listBack_Params.
+func NewStore_listBack_Params_List(s *capnp.Segment, sz int32) (Store_listBack_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2}, sz)
+	return capnp.StructList[Store_listBack_Params](l), err
+}
+
+// Store_listBack_Params_Future is a wrapper for a Store_listBack_Params promised by a client call.
+type Store_listBack_Params_Future struct{ *capnp.Future }
+
+func (f Store_listBack_Params_Future) Struct() (Store_listBack_Params, error) {
+	p, err := f.Future.Ptr()
+	return Store_listBack_Params(p.Struct()), err
+}
+
+type Store_listBack_Results capnp.Struct
+
+// Store_listBack_Results_TypeID is the unique identifier for the type Store_listBack_Results.
+const Store_listBack_Results_TypeID = 0xf94f1d5bae39c4f1
+
+func NewStore_listBack_Results(s *capnp.Segment) (Store_listBack_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	return Store_listBack_Results(st), err
+}
+
+func NewRootStore_listBack_Results(s *capnp.Segment) (Store_listBack_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	return Store_listBack_Results(st), err
+}
+
+func ReadRootStore_listBack_Results(msg *capnp.Message) (Store_listBack_Results, error) {
+	root, err := msg.Root()
+	return Store_listBack_Results(root.Struct()), err
+}
+
+func (s Store_listBack_Results) String() string {
+	str, _ := text.Marshal(0xf94f1d5bae39c4f1, capnp.Struct(s))
+	return str
+}
+
+func (s Store_listBack_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Store_listBack_Results) DecodeFromPtr(p capnp.Ptr) Store_listBack_Results {
+	return Store_listBack_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Store_listBack_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Store_listBack_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Store_listBack_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Store_listBack_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Store_listBack_Results) Items() (Item_List, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return Item_List(p.List()), err
+}
+
+func (s Store_listBack_Results) HasItems() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Store_listBack_Results) SetItems(v Item_List) error {
+	return capnp.Struct(s).SetPtr(0, v.ToPtr())
+}
+
+// NewItems sets the items field to a newly
+// allocated Item_List, preferring placement in s's segment.
+func (s Store_listBack_Results) NewItems(n int32) (Item_List, error) {
+	l, err := NewItem_List(capnp.Struct(s).Segment(), n)
+	if err != nil {
+		return Item_List{}, err
+	}
+	err = capnp.Struct(s).SetPtr(0, l.ToPtr())
+	return l, err
+}
+func (s Store_listBack_Results) More() bool {
+	return capnp.Struct(s).Bit(0)
+}
+
+func (s Store_listBack_Results) SetMore(v bool) {
+	capnp.Struct(s).SetBit(0, v)
+}
+
+// Store_listBack_Results_List is a list of Store_listBack_Results.
+type Store_listBack_Results_List = capnp.StructList[Store_listBack_Results]
+
+// NewStore_listBack_Results creates a new list of Store_listBack_Results.
+func NewStore_listBack_Results_List(s *capnp.Segment, sz int32) (Store_listBack_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1}, sz)
+	return capnp.StructList[Store_listBack_Results](l), err
+}
+
+// Store_listBack_Results_Future is a wrapper for a Store_listBack_Results promised by a client call.
+type Store_listBack_Results_Future struct{ *capnp.Future }
+
+func (f Store_listBack_Results_Future) Struct() (Store_listBack_Results, error) {
+	p, err := f.Future.Ptr()
+	return Store_listBack_Results(p.Struct()), err
 }
 
 type Lease capnp.Client
