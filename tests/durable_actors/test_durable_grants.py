@@ -395,7 +395,7 @@ async def test_interrupted_purge_of_an_unknown_class_stores_nothing_beyond_the_q
     cluster.clusters[0].use_policy(cluster.policy(eve='grant = "tenant"\nlimits = { store = "1B" }'))
     eve = await cluster.connect("eve")
 
-    def interrupt(*_):
+    def interrupt(*_, **__):
         raise BrokenError("as if the caller had left")
 
     monkeypatch.setattr(AccountRecords, "pages", interrupt)
