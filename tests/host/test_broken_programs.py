@@ -133,7 +133,7 @@ class Cache:
 
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 async def test_process_near_its_memory_limit_has_used_almost_all_of_it(nodes, isolation):
-    cache = await nodes[1].actor(Cache, limits={"memory": "128MiB"}, isolation=isolation)
+    cache = await nodes[1].actor(Cache, limits={"memory": "256MiB"}, isolation=isolation)
 
     async def share():
         memory = next(each for each in (await process_of(cache).describe()).limits if each.name == "memory")
