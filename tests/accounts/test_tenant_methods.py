@@ -306,6 +306,8 @@ def probes(bob, ada):
         add("Monitor.list", BLIND, lambda k=kind: check_unlisted(monitor, k, ada.id))
         add("Monitor.list", REFUSED, lambda k=kind: monitor.list(kind=k, account=ada.id))
     add("Monitor.kill_sandbox", REFUSED, lambda: monitor.kill_sandbox(account=ada.id, sandbox="0" * 20))
+    add("Monitor.lost_nodes", BLIND, monitor.lost_nodes)
+    add("Monitor.dismiss_node", REFUSED, lambda: monitor.dismiss_node(peer=ada.id))
     add("Monitor.clock", BLIND, monitor.clock)
 
     actors = bob.durableActors
@@ -317,6 +319,9 @@ def probes(bob, ada):
         add("Actors.messages", REFUSED, lambda n=name: actors.messages(name=n))
     for receipt in f"Cart/held/{'0' * 32}", f"../{ada.id}/Cart/held/{'0' * 32}", f"../{ada.id}/Cart/class":
         add("Actors.release", BLIND, lambda r=receipt: actors.release(receipts=r))
+    add("Actors.of", REFUSED, lambda: actors.of(account=ada.id))
+    add("Actors.of", REFUSED, lambda: actors.of(account=bob.id).actors.keys(name="Cart"))
+    add("Actors.report", BLIND, lambda: actors.report(name="Cart", key="a"))
     add("Actors.names", lambda r: not r.names, actors.names)
     for message in ("1", f"../{ada.id}/1"):
         add("Actors.settle", lambda r: not r.found, lambda m=message: actors.settle(name="Cart", id=m))

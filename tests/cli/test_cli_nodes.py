@@ -226,17 +226,20 @@ def test_long_values_are_shortened_only_on_a_terminal(capsys, monkeypatch, is_te
 
 # --- top ---
 def test_cpu_share_is_computed_between_samples():
-    before = {ROWS[0].peer: [info(2, cpu=1.0), info(3, cpu=5.0, created=1.0)]}
+    before = {ROWS[0].peer: [info(2, cpu=1.0), info(3, cpu=5.0, created=1.0)], ROWS[1].peer: []}
     after = {
         ROWS[0].peer: [info(2, cpu=1.5), info(3, cpu=0.2, created=9.0)],  # pid 3 was reused
         ROWS[1].peer: [info(2, cpu=2.0)],
     }
     found = [(u.row.id_suffix, u.info.pid, u.share) for u in compute_cpu_usage(ROWS, before, after, 2.0)]
     assert found == [("AAAxyz", 2, 1.0), ("AAAbcd", 2, 0.25), ("AAAbcd", 3, 0.1)]
+    assert {each.share for each in compute_cpu_usage(ROWS, {}, after, 2.0)} == {0}  # the nodes were silent
 
 
 def test_summary_line_of_ww_top_mentions_unreachable_nodes(capsys):
-    usages = compute_cpu_usage(ROWS, {}, {ROWS[0].peer: [info(2, cpu=1.0, memory=1 << 20)]}, 2.0)
+    usages = compute_cpu_usage(
+        ROWS, {ROWS[0].peer: []}, {ROWS[0].peer: [info(2, cpu=1.0, memory=1 << 20)]}, 2.0
+    )
     look = CpuSample(usages, short_names(ROWS), 3, [UnreachableNode(ROWS[2], "it hangs")])
     show(look, as_json=False)
     text = capsys.readouterr().out

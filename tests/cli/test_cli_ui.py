@@ -4,6 +4,9 @@ import asyncio
 import contextlib
 import json
 import math
+from dataclasses import replace
+from functools import partial
+from types import SimpleNamespace
 from urllib.parse import urlencode
 
 import pytest
@@ -15,8 +18,10 @@ from node_fleet import SPIN
 from tenant_cluster import SLEEPER, TENANT
 from waiting import until
 
-from wetware import Cluster, Dir, Node, connect, leash
+from wetware import Cluster, Dir, Node, RemoteNode, connect, leash
+from wetware.admin.checks import CLUSTER_CHECKS
 from wetware.admin.fleet import Fleet
+from wetware.admin.health import ClusterHealth
 from wetware.admin.http_server import HttpServer
 from wetware.admin.nodes import NodeRow
 from wetware.base.values import plain_data
@@ -26,13 +31,17 @@ from wetware.cli.ui import WebUi
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.dashboard.cluster import ClusterViews
 from wetware.dashboard.programs import ProgramViews
+from wetware.dashboard.seen import SeenAccess
+from wetware.errors import RemoteError
 from wetware.leashes.approvals.control_sockets import ControlConnections
 from wetware.process.reasons import Exited
 from wetware.schema.host_object_capnp import HostObject
 from wetware.spawn.lineage import starting_child
 from wetware.spawn.tree_status import WaitingChild
 from wetware.work.core.functions import Function, FunctionOutcome
+from wetware.work.core.records import Job
 from wetware.work.results import pack
 
 TOKEN = "secret"
@@ -73,9 +82,16 @@ async def ask(page, target, **options):
     return answer.status, json.loads(answer.body)
 
 
-async def act(page, what, process, origin=None):
-    body = json.dumps({"what": what, "process": process}).encode()
-    return await ask(page, "/act", method="POST", body=body, headers=[GIVEN, ("origin", origin or page)])
+async def act(page, what, process):
+    """Act on a process as the page shows it now."""
+    (shown,) = [each for each in (await ask(page, "/state"))[1]["processes"] if each["key"] == process]
+    return await post(page, what=what, process=process, seen=shown["seen"])
+
+
+async def act_on_work(page, what, **subject):
+    """Act on a job or function as the page shows it now."""
+    seen = (await ask(page, f"/detail?{urlencode(subject)}"))[1]["seen"]
+    return await post(page, what=what, seen=seen, **subject)
 
 
 async def test_page_can_show_pause_resume_and_kill_a_process(page, node):
@@ -152,8 +168,8 @@ async def test_ended_function_shows_its_arguments_and_history_and_can_be_restart
     await client.functions.wait("f")
     view = (await ask(page, "/detail?kind=function&name=f"))[1]
     assert (view["item"], view["can_retry"], "not registered" in view["code"]) == ("[4711]", False, True)
-    assert "it was cancelled" in str(await post(page, what="retry", kind="function", name="f"))
-    assert await post(page, what="restart", kind="function", name="f") == (200, {})
+    assert "it was cancelled" in str(await act_on_work(page, "retry", kind="function", name="f"))
+    assert await act_on_work(page, "restart", kind="function", name="f") == (200, {})
     assert (await ask(page, "/detail?kind=function&name=f"))[1]["history"][-1]["kind"] == "restarted"
 
 
@@ -170,6 +186,7 @@ async def test_durable_function_shows_its_warnings_and_accepts_an_answer(page, c
     await work.put("functions/function/f", Function(due=math.inf, asks=asks, warnings=["typo"]).content())
     view, revision = (await ask(page, "/detail?kind=function&name=f"))[1], await work.revision()
     assert view["warnings"] == ["typo"]
+    assert (await ask(page, "/list?kind=functions"))[1]["rows"][0]["detail"] == "the invoice"
     fields = {"kind": "function", "name": "f", "address": view["waits"][0]["address"], "text": text}
     assert await post(page, what="answer function", **fields) == (200, {})
     (written, *_), _ = await work.changes("functions/answer/", revision)
@@ -183,13 +200,87 @@ async def test_operator_can_cancel_retry_and_remove_a_job_of_another_account(pag
     subject = dict(zip(("kind", "account", "queue", "name"), problem["target"], strict=True))
     assert (problem["kind"], subject["name"], bool(problem["owner"])) == ("blocked", "a/b?", True)
     for action, state in (("cancel", "cancelled"), ("retry", "waiting")):
-        assert await post(page, what=action, **subject) == (200, {})
+        assert await act_on_work(page, action, **subject) == (200, {})
         view = (await ask(page, f"/detail?{urlencode(subject)}"))[1]
         assert (view["state"], view["item"]) == (state, "{'to': 'ada'}")
-    assert "nothing to retry" in (await post(page, what="retry", **subject))[1]["error"]
-    assert await post(page, what="remove", **subject) == (200, {})
+    assert "nothing to retry" in (await act_on_work(page, "retry", **subject))[1]["error"]
+    assert await act_on_work(page, "remove", **subject) == (200, {})
     assert (await ask(page, f"/detail?{urlencode(subject)}"))[0] == 404
     assert (await ask(page, "/overview"))[1]["problems"] == []
+
+
+async def test_action_on_a_process_is_refused_if_it_was_replaced_or_paused(page, node):
+    first = await node.spawn(SLEEPER)
+    (shown,) = (await ask(page, "/state"))[1]["processes"]
+    second = await node.spawn(SLEEPER)  # as if it had the first one's pid after a restart
+    first.pause()
+    for process in first, second:
+        status, content = await post(page, what="kill", process=str(process.pid), seen=shown["seen"])
+        assert (status, "has changed" in content["error"], process.reason) == (502, True, None)
+
+
+@pytest.mark.parametrize("kind", ["job", "function"])
+async def test_store_refuses_an_action_on_work_that_changes_at_the_last_moment(
+    page, client, kind, monkeypatch
+):
+    work = (await client.reached()).work
+    queue, ended, running = ("q", "done", "job") if kind == "job" else ("functions", "ended", "function")
+    result = pack(Exited(1), None, begun=1)
+    await work.put(f"{queue}/{ended}/a", result if kind == "job" else FunctionOutcome(result, 2e9).content())
+    check, retried = SeenAccess.checked_record, (Job if kind == "job" else Function)(due=math.inf).content()
+
+    async def check_and_retry(access, records):
+        item = await check(access, records)
+        await work.commit(put={f"{queue}/{running}/a": retried}, delete=[f"{queue}/{ended}/a"])
+        return item
+
+    monkeypatch.setattr(SeenAccess, "checked_record", check_and_retry)
+    status, content = await act_on_work(page, "remove", kind=kind, queue=queue, name="a")
+    assert (status, "has changed" in content["error"]) == (502, True)
+    assert (await work.get(f"{queue}/{running}/a")).value == retried
+
+
+async def test_retry_of_all_failed_jobs_covers_only_those_that_were_shown(page, client):
+    jobs, work = await client.jobs("q"), (await client.reached()).work
+    for key in "red apple", "red plum", "pear":
+        await work.put(f"q/done/{key}", pack(Exited(1), None, begun=1))
+    await jobs.add(["red cherry"])
+    await jobs.cancel("red cherry")
+    rows = (await ask(page, "/list?kind=jobs&name=q&search=PLUM+red+"))[1]["rows"]
+    assert [row["name"] for row in rows] == ["red plum"]
+    retry = partial(post, page, what="retry all", kind="job", queue="q", search="red")
+    assert "the page showed 1" in (await retry(count=1))[1]["error"]
+    assert await retry(count=2) == (200, {})
+    assert [each.key async for each in jobs.states() if each.state == "waiting"] == ["red apple", "red plum"]
+
+
+async def test_first_page_has_every_problem_of_ww_doctor(page, monkeypatch):
+    async def failing(_health):
+        return "wrong", "broken", "mend it"
+
+    for name in CLUSTER_CHECKS:
+        monkeypatch.setitem(CLUSTER_CHECKS, name, failing)
+    shown = [each for path in ("/overview", "/checks") for each in (await ask(page, path))[1]["problems"]]
+    assert sorted(each["title"] for each in shown) == sorted(
+        f"The check “{n}” has failed" for n in CLUSTER_CHECKS
+    )
+    assert {each["detail"] for each in shown} == {"broken: mend it"}
+
+
+async def test_cpu_share_covers_the_time_since_the_last_answer_of_its_node(client, node, monkeypatch):
+    info, clock = (await node.spawn(SLEEPER)).info(), SimpleNamespace(monotonic=lambda: now)
+    views, shares = ClusterViews(ClusterHealth(Fleet(client, [], 60.0))), []
+
+    async def ps(_node):
+        if now == 102:
+            raise RemoteError("stalled")
+        return [replace(info, cpu=now / 8)]
+
+    monkeypatch.setattr("wetware.dashboard.cluster.time", clock)
+    monkeypatch.setattr(RemoteNode, "ps", ps)
+    for now in 100, 102, 110:  # noqa: B007 - the clock
+        shares.append([each["share"] for each in (await views.state())["processes"]])
+    assert shares == [[None], [], [0.125]]
 
 
 async def test_operator_can_pause_and_resume_a_queue_and_a_schedule(page, node):
@@ -249,11 +340,15 @@ async def test_page_restricted_to_approvals_accepts_answers_and_rejects_other_ac
                 "/blobs",
                 "/store",
                 "/output?2",
+                "/ended?2",
+                "/checks",
+                "/keys?name=Cart",
+                "/key?name=Cart&key=a",
                 "/stack?2",
                 "/description?2",
             ):
                 assert (await ask(page, path))[0] == 403
-            for action in ("kill", "retry", "pause work", "take back"):
+            for action in ("kill", "retry", "pause work", "take back", "dismiss", "discard message"):
                 assert (await post(page, what=action, process=str(process.pid), leash=""))[0] == 403
             approval, question = (each["key"] for each in overview["questions"])
             # For `ask`, a refusal with a reason would be a true value.
@@ -375,9 +470,8 @@ async def test_browser_shows_process_arguments_as_plain_text_and_kills_a_process
         await (await client.reached()).work.put("functions/function/f", function.content())
         await browser.run("location.hash = '/function//f'")
         await browser.shows("the invoice", "It may wait forever: no such account")
-        await browser.run("document.querySelector('input').value = '12'")
-        await browser.click("button", "Answer")
-        await browser.shows("The answer was sent")
+        await browser.type("input", "12", "Enter")
+        await browser.shows("The answer was sent: “12” to “the invoice”")
         await client.functions.start("def g(order): pass", 4711, name="g", dirs={"/data": "missing"})
         await browser.run("location.hash = '/function//g'")
         await browser.shows("4711", "not registered")
@@ -386,7 +480,7 @@ async def test_browser_shows_process_arguments_as_plain_text_and_kills_a_process
         await browser.run("document.getElementById('ask-yes').click()")
         await browser.shows("restarted", "with code")
         await browser.run("window.fetch = () => new Promise(() => {})")  # as if the cluster were lost
-        await browser.shows("The cluster is not responding", "The data below is from")
+        await browser.shows("The cluster is not responding", "The page's data is from")
         await browser.run("location.hash = '/store'")
         await browser.shows("Loading")
     assert str(await process.monitor()) == "killed"

@@ -11,10 +11,12 @@ import pytest
 from tenant_cluster import SLEEPER, tenant_cluster
 
 from wetware import RemoteNode
+from wetware.accounts.monitor import MonitorServer
 from wetware.admin.fleet import Fleet
 from wetware.admin.health import ClusterHealth
 from wetware.admin.kv_status import Status
 from wetware.admin.nodes import NodeRow
+from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.capnp.wire.framing import frame
 from wetware.cli.checks import Finding
 from wetware.cli.cluster.checks import CLUSTER_CHECKS, ClusterCheckRunner
@@ -24,6 +26,7 @@ from wetware.cluster.core.heartbeat import Reach
 from wetware.cluster.core.policy import Grant
 from wetware.cluster.core.versions import VERSION_META_ENTRY
 from wetware.cluster.net.dialer import UnreachableError
+from wetware.dashboard.problems import read_overview
 from wetware.errors import BrokenError, LocalError
 from wetware.kv.internal_records import InternalRecords
 from wetware.kv.metrics import store_metrics
@@ -151,7 +154,7 @@ async def test_check_that_lacks_a_grant_names_the_missing_grant(tmp_path, monkey
             "wetware.cli.connection_options.cluster_connection", lambda **_: contextlib.nullcontext(client)
         )
         outcomes = await ClusterCheckRunner({"peers": ("node",), "timeout": 60.0})._check("ww")
-    assert [(state, "grant" in found) for state, found, _ in outcomes.values()] == [("missing", True)] * 12
+    assert [(state, "grant" in found) for state, found, _ in outcomes.values()] == [("missing", True)] * 13
     assert "'view'" in outcomes["node versions"][1]
 
 
@@ -168,9 +171,9 @@ async def test_overview_lists_the_store_members_that_have_left_the_cluster(healt
     async def store():
         return Status("s", [{"peer": "", "member": "2a", "role": "voter", "reachable": False}], [])
 
-    assert (await health.overview())["lost"] == []
+    assert (await read_overview(health))["lost"] == []
     monkeypatch.setattr(health, "kv_store_status", store)
-    assert (await health.overview())["lost"] == ["2a"]
+    assert (await read_overview(health))["lost"] == [{"peer": "", "name": "2a", "role": "voter"}]
 
 
 async def test_store_with_a_failed_replica_reports_no_leader_and_does_not_suggest_recovery(
@@ -270,6 +273,20 @@ async def test_silent_seeds_are_reported_only_to_accounts_that_may_list_nodes(tm
         state, found, _ = await CLUSTER_CHECKS["node connections"](ada)
         assert (state, found.endswith("no seed over UDP or TCP (seed:7000)")) == ("wrong", True)
         assert await bob.silent_seeds(bob.fleet.rows) == {}
+
+
+async def test_lost_nodes_need_the_grant_view_and_a_node_that_records_them(tmp_path, monkeypatch):
+    async with tenant_cluster(tmp_path, ada='grant = ["view"]', bob='grant = ["questions"]') as cluster:
+        ada, bob = [
+            ClusterHealth(Fleet((await cluster.login(who)).client, [], 60.0)) for who in ("ada", "bob")
+        ]
+        assert await ada.lost_nodes() == ([], [])
+        assert "needs the grant 'view'" in (await bob.lost_nodes())[1][0].why
+        with pytest.raises(LocalError, match="needs the grant 'all'"):
+            await ada.dismiss_node("any")
+        monkeypatch.setattr(MonitorServer, "lost_nodes", Mock(side_effect=UnimplementedError("unknown")))
+        state, found, _ = await CLUSTER_CHECKS["lost nodes"](ada)
+        assert (state, "before 0.6.0" in found) == ("missing", True)
 
 
 async def test_node_that_has_lost_its_only_relay_is_reported(tmp_path):

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+from unittest.mock import Mock
 
 import pytest
 from browser import NEEDS_BROWSER, opened
@@ -9,15 +10,19 @@ from guests_fixtures import PYTHON_GUESTS
 from http_client import get
 from waiting import until
 
+from wetware.admin import checks
 from wetware.admin.durable_actors import query_classes
 from wetware.admin.fleet import Fleet
 from wetware.admin.health import ClusterHealth
 from wetware.admin.http_server import HttpServer
 from wetware.admin.nodes import NodeRow
-from wetware.cli.cluster import checks
+from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.cli.ui import WebUi
 from wetware.cluster.net.addresses import Address
+from wetware.dashboard.actors import ActorClassViews
 from wetware.durable_actors.core import records, turn
+from wetware.durable_actors.node.account_records import AccountRecords
+from wetware.durable_actors.node.server import ActorsServer
 from wetware.errors import LocalError
 from wetware.guest import granted, keyed
 
@@ -34,6 +39,10 @@ class Mailer:
 
     def post(self, text):
         keyed.send(keyed.actor(keyed.key()).fail, text)
+
+    def plan(self):
+        keyed.rows.put("milk", 731)
+        keyed.send(keyed.actor(keyed.key()).touch, delay=3600, name="reminder")
 
     def forward(self):
         keyed.send(granted("other").touch)
@@ -169,3 +178,63 @@ async def test_dashboard_shows_hostile_keys_and_errors_as_text(cluster, tmp_path
         await browser.shows("1 of 1 ready", "Failed messages", SCRIPT, "<script>xxx", "www")
         assert await browser.run("document.querySelectorAll('main img, main script').length") == 0
         assert [await browser.overflow(width) for width in (1100, 400)] == [0, 0]
+
+
+@NEEDS_BROWSER
+async def test_operator_finds_a_key_and_settles_its_messages_in_the_browser(cluster, tmp_path):
+    bob = await cluster.connect("bob")
+    mailers, _ = await with_failed_message(bob, "user/7?", "no stamp")
+    for number in range(26):
+        await mailers[f"k{number:02}"].touch()
+    await mailers["user/7?"].plan()
+    (profile := tmp_path / "browser").mkdir()
+    async with dashboard(cluster.client) as url, opened(f"{url}/#token", profile) as browser:
+        await browser.shows("1 message to Mailer failed (account bob)")
+        await browser.click("[data-kind=messages]")
+        assert "k25" not in await browser.shows("k24", "counts turns since its own start")
+        await browser.click(".pager a", "Next")
+        assert "k24" not in await browser.shows("k25")
+        await browser.type("input[type=search]", "user/", "Enter")
+        await until(
+            lambda: browser.run("document.querySelectorAll('[data-key=Keys] tbody tr').length"), (1).__eq__
+        )
+        await browser.click("[data-key=Keys] td a", "user/7?")
+        shown = await browser.shows(
+            "Failing messages", "no stamp", "reminder", "rows['milk']", "731", "count"
+        )
+        assert "may be missing" not in shown
+        assert [await browser.overflow(width) for width in (1100, 390)] == [0, 0]
+        await browser.click("button", "Retry")
+        await browser.shows("Retrying the message fail to user/7?")
+        node = cluster.nodes[0]
+        await until(
+            lambda: metrics(node),
+            lambda found: (found["turns_total"]["failed"], found["failed_messages"]) == (2, 1),
+        )
+        await browser.click("button", "Discard")
+        await browser.click("#ask-yes")
+        await browser.shows("Discarded the message")
+    assert [each.name async for each in mailers.messages()] == ["reminder"]
+
+
+async def test_page_of_a_key_reads_a_bounded_amount_and_settles_only_what_it_has_shown(cluster, monkeypatch):
+    mailers, message = await with_failed_message(cluster.client)
+    await mailers["a"].plan()
+    await mailers["ab"].plan()
+    views = ActorClassViews(await health_of(cluster.client), "", "Mailer")
+    with monkeypatch.context() as patch:
+        page = AccountRecords.page
+
+        async def one_message(records, prefix, *more, **options):
+            return await page(records, prefix, *(more or ("", 1)), **options)
+
+        patch.setattr(AccountRecords, "page", one_message)
+        view = await until(lambda: views.key("a"), lambda view: len(view["messages"]) == 2)
+    assert (view["is_complete"], {each["key"] for each in view["messages"]}) == (False, {"a"})
+    assert (await views.key("b"))["state_bytes"] is None
+    with pytest.raises(LocalError, match="has changed"):
+        await views.settle(message.id, "1/0", retry=False)
+    assert [each.id async for each in mailers.messages(failed=True)] == [message.id]
+    monkeypatch.setattr(ActorsServer, "of", Mock(side_effect=UnimplementedError("unknown")))
+    with pytest.raises(LocalError, match=r"needs 0\.6\.0"):
+        await views.keys("a", "")

@@ -83,6 +83,38 @@ class Browser:
             while not await self.run(f"(each => (each?.click(), Boolean(each)))({found})"):  # noqa: ASYNC110
                 await asyncio.sleep(0.05)
 
+    async def centre_of(self, selector):
+        """Return the centre of an element in the window."""
+        box = f"document.querySelector({json.dumps(selector)}).getBoundingClientRect()"
+        return json.loads(
+            await self.run(f"(b => JSON.stringify([b.x + b.width / 2, b.y + b.height / 2]))({box})")
+        )
+
+    async def point_at(self, selector):
+        """Move the pointer to an element, and return that place."""
+        x, y = await self.centre_of(selector)
+        await self._ask("Input.dispatchMouseEvent", type="mouseMoved", x=x, y=y)
+        return x, y
+
+    async def click_at(self, place):
+        """Click on whatever is at a place, as a mouse does."""
+        for kind in "mousePressed", "mouseReleased":
+            await self._ask(
+                "Input.dispatchMouseEvent", type=kind, x=place[0], y=place[1], button="left", clickCount=1
+            )
+
+    async def type(self, selector, text, key):
+        """Type a text into a field, and then press Enter or Escape."""
+        await self._ask("Emulation.setFocusEmulationEnabled", enabled=True)
+        await self.run(f"document.querySelector({json.dumps(selector)}).focus()")
+        if text:
+            await self._ask("Input.insertText", text=text)
+        code, typed = {"Enter": (13, "\r"), "Escape": (27, "")}[key]
+        for kind in "keyDown", "keyUp":
+            await self._ask(
+                "Input.dispatchKeyEvent", type=kind, key=key, windowsVirtualKeyCode=code, text=typed
+            )
+
     async def overflow(self, width):
         """Return by how many pixels the page is wider than a window of this width."""
         size = {"width": width, "height": 900, "deviceScaleFactor": 1, "mobile": False}

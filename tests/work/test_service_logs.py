@@ -46,7 +46,12 @@ async def test_lines_keep_their_order_although_the_process_writes_during_reads()
     assert "".join([text_of(await reader.read(final=False)) for _ in range(50)]) == expected
     assert await last_output(process, 1 << 20) == expected
     for size in range(40, 44):  # no line is cut
-        assert {*(await last_output(process, size)).splitlines()} < {*expected.splitlines()}
+        note, *lines = (await last_output(process, size)).splitlines()
+        assert {*lines} < {*expected.splitlines()}
+        assert (
+            note
+            == f"[{len(expected) - sum(len(line) + 1 for line in lines)} bytes of older output were discarded]"
+        )
 
 
 async def test_unfinished_line_waits_and_discarded_bytes_are_counted():

@@ -43,6 +43,7 @@ class AccountsExtension(Extension):
     async def open(self, cluster: ClusterContext) -> None:
         self._policy = cluster.policy
         self._awaited_seeds = cluster.awaited_seeds
+        self._lost_nodes = cluster.lost_nodes
 
     @contextlib.asynccontextmanager
     async def joined(self) -> AsyncIterator[None]:
@@ -69,6 +70,7 @@ class AccountsExtension(Extension):
                 account,
                 introduced=introduced,
                 awaited_seeds=self._awaited_seeds,
+                lost_nodes=self._lost_nodes,
             )
 
         # Every account gets it for `whoami`. The other methods check the grant at each call.

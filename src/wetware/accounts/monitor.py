@@ -25,10 +25,12 @@ from wetware.work.monitor.reports import Query, list_page, overview
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from wetware.cluster.core.lost_nodes import LostNodes
     from wetware.cluster.core.policy import Policy
     from wetware.cluster.keys.identity import PeerId
     from wetware.host.guest_sessions import Guests
     from wetware.kv.cluster_store import ClusterStore
+    from wetware.schema.accounts_capnp import Monitor_LostNodesResults_Fields
     from wetware.services.blobs.store import BlobStore
     from wetware.work.extension import WorkExtension
 
@@ -49,10 +51,19 @@ class MonitorServer(Monitor_Server):
         account: the account that has logged in.
         introduced: True if the session was opened through another node rather than by a direct login, so that
             a program may have requested it. Such a session never has operator rights.
-        awaited_seeds: see `ClusterContext`.
+        awaited_seeds, lost_nodes: see `ClusterContext`.
     """
 
-    __slots__ = ("_account", "_awaited_seeds", "_guests", "_introduced", "_policy", "_store", "_work")
+    __slots__ = (
+        "_account",
+        "_awaited_seeds",
+        "_guests",
+        "_introduced",
+        "_lost_nodes",
+        "_policy",
+        "_store",
+        "_work",
+    )
 
     def __init__(
         self,
@@ -64,7 +75,9 @@ class MonitorServer(Monitor_Server):
         *,
         introduced: bool,
         awaited_seeds: Callable[[], Sequence[str]],
+        lost_nodes: LostNodes,
     ) -> None:
+        self._lost_nodes = lost_nodes
         self._awaited_seeds = awaited_seeds
         self._guests = guests
         self._store = store
@@ -94,6 +107,11 @@ class MonitorServer(Monitor_Server):
             raise RemoteError(
                 f"the account {self._account} needs the grant 'all'{direct} to see other accounts' work"
             )
+
+    def _require_view(self) -> None:
+        grant = self._policy.decide(self._account)
+        if "view" not in grant or "view" in grant.leashes:
+            raise RemoteError(f"the account {self._account} needs the grant 'view', with no leash")
 
     def _is_operator(self) -> bool:
         return self._policy.decide(self._account).is_operator(introduced=self._introduced)
@@ -136,9 +154,7 @@ class MonitorServer(Monitor_Server):
         if kind in _OPERATOR_REPORTS:
             return self._reply({"rows": await self._operator_report(kind)})
         if kind == "silent seeds":
-            grant = self._policy.decide(self._account)
-            if "view" not in grant or "view" in grant.leashes:  # which shows the nodes' addresses too
-                raise RemoteError(f"the account {self._account} needs the grant 'view', with no leash")
+            self._require_view()  # which shows the nodes' addresses too
             return {"json": json.dumps({"rows": [{"seed": seed} for seed in self._awaited_seeds()]})}
         if kind == "bucket":
             from wetware.kv.bucket.report import bucket_report
@@ -169,6 +185,15 @@ class MonitorServer(Monitor_Server):
         address = Address(self._account_to_report(account) or str(self._account), sandbox)
         if self._store.exists:  # nodes watch these keys, and then end its process and free its saves
             await InternalRecords(self._store.service).delete(address.record, address.holder, address.state)
+
+    async def lost_nodes(self, *, context: object) -> Monitor_LostNodesResults_Fields:
+        self._require_view()
+        return {"json": json.dumps([each._asdict() for each in self._lost_nodes.list()])}
+
+    async def dismiss_node(self, *, peer: str, context: object) -> None:
+        if not self._is_operator():
+            raise RemoteError(f"the account {self._account} needs the grant 'all', and a direct connection")
+        self._lost_nodes.dismiss(peer)
 
     async def clock(self, *, context: Any) -> Any:
         return {"time": time.time()}

@@ -6,7 +6,7 @@ import math
 from typing import TYPE_CHECKING, Final
 
 from wetware.kept.node.ledger import KEY_PREFIXES, RECORD_PREFIX, Address, Entry
-from wetware.work.monitor.ordering import first_in_order
+from wetware.work.monitor.ordering import first_in_order, has_words
 from wetware.work.monitor.reports import PAGE_SIZE
 
 if TYPE_CHECKING:
@@ -47,7 +47,9 @@ def _matches(item: Item, search: str) -> bool:
     if search in item.key:
         return True
     info = Entry.decode(_address_of(item.key), item.value).info()  # its `env` must not be searchable
-    return any(search in each for each in (info.name, info.key, info.template, *info.metadata.values()))
+    return has_words(
+        " ".join((item.key, info.name, info.key, info.template, *info.metadata.values())), search
+    )
 
 
 async def _rows(store: InternalRecords, records: list[tuple[str, bytes]]) -> list[dict[str, object]]:

@@ -18,7 +18,7 @@ __all__ = ["query_classes"]
 
 
 async def query_classes(
-    health: ClusterHealth, account: str = "", name: str = ""
+    health: ClusterHealth, account: str = "", name: str = "", key: str = ""
 ) -> tuple[list[ClassReport], list[UnreachableNode]]:
     """Return the visible classes, each summed over the nodes, and the nodes that gave no report.
 
@@ -29,7 +29,7 @@ async def query_classes(
         direct = await health.fleet.client.at(node.peer)  # only a direct login has an operator's rights
         if all(extra.name != ACTORS_CAPABILITY for extra in direct.session.extra):
             return []  # the account can have no classes
-        reply = await direct.capability(ACTORS_CAPABILITY, Actors).report(account=account, name=name)
+        reply = await direct.capability(ACTORS_CAPABILITY, Actors).report(account=account, name=name, key=key)
         return cast("list[ClassReport]", json.loads(reply.json))
 
     found, silent = await health.fleet.query_nodes_concurrently(health.fleet.rows, ask)
@@ -50,4 +50,8 @@ def _add(total: ClassReport, report: ClassReport) -> None:
     for shared in ("messages", "failed", "overdue"):
         total[shared] = max(total[shared], report[shared])
     total["failed_messages"] = max(total["failed_messages"], report["failed_messages"], key=len)
+    if "key_messages" in report:
+        both = (*total.get("key_messages", ()), *report["key_messages"])
+        total["key_messages"] = list({each["id"]: each for each in both}.values())
+        total["has_all_key_messages"] = report["has_all_key_messages"]
     total["is_registered"] |= report["is_registered"]

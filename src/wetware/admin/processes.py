@@ -41,14 +41,14 @@ def compute_cpu_usage(
     """Compute each process's CPU usage between two samples, busiest first.
 
     A process that started after the first sample is counted from its start. Its creation time distinguishes
-    it from an earlier process with the same pid.
+    it from an earlier process with the same pid. If the first sample lacks a node, its processes get 0.
     """
     usages = []
     for row in rows:
         known = {(info.pid, info.created): info.cpu for info in before.get(row.peer, ())}
         for info in after.get(row.peer, ()):
             used = info.cpu - known.get((info.pid, info.created), 0.0)
-            usages.append(Usage(row, info, max(used, 0.0) / seconds))
+            usages.append(Usage(row, info, max(used, 0.0) / seconds if row.peer in before else 0.0))
     return sorted(usages, key=lambda usage: (-usage.share, usage.row.peer, usage.info.pid))
 
 

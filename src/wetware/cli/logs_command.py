@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import sys
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Literal
+from itertools import groupby
+from typing import TYPE_CHECKING, Any, BinaryIO, Final, Literal
 
 import click
 
@@ -21,6 +23,9 @@ if TYPE_CHECKING:
     from wetware.client.reconnecting import ReconnectingProcess
 
 __all__ = ["logs"]
+
+FOLLOW_INTERVAL_SECONDS: Final = 0.2
+STDERR_MARK: Final = b"stderr: "
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,6 +55,9 @@ def logs(
 ) -> LogsResult:
     """Show the end of a process's stdout and stderr, and its exit reason if it crashed.
 
+    Lines appear in the order in which they were written. If the process has used both streams and they go to
+    one terminal or file, those of stderr start with `stderr:`.
+
     The node retains the output while the process runs, and for a while afterwards. Reading does not consume
     it. `ww ps -a` lists the processes that have exited.
     """
@@ -69,10 +77,7 @@ def logs(
             await _print_logs(process, follow=follow, raw=raw_output)
         return LogsResult()
 
-    try:
-        return asyncio.run(show())
-    except BaseExceptionGroup as group:
-        raise group.exceptions[0] from None
+    return asyncio.run(show())
 
 
 async def _print_logs(process: ReconnectingProcess, *, follow: bool, raw: bool) -> None:
@@ -84,44 +89,76 @@ async def _print_logs(process: ReconnectingProcess, *, follow: bool, raw: bool) 
     from wetware.spawn.process_info import is_crash
 
     info = await (await process.resolve()).info()
-    lengths: dict[bool, int] = {}
+    retained: list[bool] = []
     refusal: RemoteError | None = None
     for stderr in (False, True):
         try:
-            lengths[stderr], _, _ = await process.log(stderr=stderr, offset=END_OFFSET)
+            await process.log(stderr=stderr, offset=END_OFFSET)
+            retained.append(stderr)
         except RemoteError as error:
             refusal = error
-    if refusal is not None and lengths:
+    if refusal is not None and retained:
         note(str(refusal))
-    async with asyncio.TaskGroup() as tasks:
-        printing = [
-            tasks.create_task(
-                _print_stream(process, stderr=stderr, until=None if follow else length, raw=raw)
-            )
-            for stderr, length in lengths.items()
-        ]
-    reason = await process.monitor() if follow and lengths else info.reason
+    is_unfinished = await _print_output(_RetainedStreams(process, retained), follow=follow, raw=raw)
+    reason = await process.monitor() if follow and retained else info.reason
     if reason is not None and is_crash(reason):
-        if any(task.result() for task in printing):
+        if is_unfinished:
             sys.stderr.write("\n")
         note(f"process {info.pid} has ended: {with_backtrace(reason)}")
-    if refusal is not None and not lengths:
+    if refusal is not None and not retained:
         raise refusal
 
 
-async def _print_stream(process: ReconnectingProcess, *, stderr: bool, until: int | None, raw: bool) -> bool:
-    """Print a stream up to the offset `until`, or else to its end. Return whether a line is unfinished."""
-    stream = (sys.stderr if stderr else sys.stdout).buffer
-    clean = None if raw else escape_filter_for(stream)
-    at, last_byte = 0, b"\n"
+@dataclass(frozen=True, slots=True)
+class _RetainedStreams:
+    """A process's output, in which a stream that is not retained is empty."""
+
+    process: ReconnectingProcess
+    retained: list[bool]
+
+    async def log(self, *, stderr: bool, offset: int) -> tuple[int, bytes, bool]:
+        if stderr not in self.retained:
+            return 0, b"", True
+        return await self.process.log(stderr=stderr, offset=offset)
+
+
+async def _print_output(process: _RetainedStreams, *, follow: bool, raw: bool) -> bool:
+    """Print each line to the stream that it was written to, in order. Return whether one is unfinished."""
+    from wetware.spawn.last_lines import END_OFFSET
+    from wetware.work.node.last_output import OutputReader
+
+    reader, streams = OutputReader(process, END_OFFSET), (sys.stdout.buffer, sys.stderr.buffer)
+    filters = [None if raw else escape_filter_for(stream) for stream in streams]
+    is_shared, has_stdout = _share_a_file(*streams), False
+    unfinished: list[bool] = [False, False]
     while True:
-        start, content, ended = await process.log(stderr=stderr, offset=at, wait=until is None)
-        if start > at:
-            sys.stderr.write(f"ww: {start - at} bytes of older output were discarded\n")
-        at, last_byte = start + len(content), content[-1:] or last_byte
-        write_and_flush(stream, content if clean is None else clean.feed(content))
-        if ended or (until is not None and (at >= until or not content)):
+        # An unfinished line, such as a prompt, is printed once nothing else follows.
+        lines = (follow and await reader.read(final=False)) or await reader.read(final=True)
+        if reader.skipped:
+            write_and_flush(streams[True], b"ww: %d bytes of older output were discarded\n" % reader.skipped)
+        has_stdout = has_stdout or not all(line.stderr for line in lines)
+        for stderr, run in groupby(lines, lambda line: line.stderr):
+            mark = STDERR_MARK if stderr and is_shared and has_stdout else b""
+            content = b"".join(mark + line.content for line in run)
+            if unfinished[stderr]:
+                content = content.removeprefix(mark)
+            if is_shared and unfinished[not stderr]:
+                content, unfinished[not stderr] = b"\n" + content, False
+            unfinished[stderr] = not content.endswith(b"\n")
+            clean = filters[stderr]
+            write_and_flush(streams[stderr], content if clean is None else clean.feed(content))
+        if reader.ended or not follow:
             break
-    if clean is not None:
-        write_and_flush(stream, clean.close())
-    return last_byte != b"\n"
+        if not lines:
+            await asyncio.sleep(FOLLOW_INTERVAL_SECONDS)
+    for stream, clean in zip(streams, filters, strict=True):
+        if clean is not None:
+            write_and_flush(stream, clean.close())
+    return any(unfinished)
+
+
+def _share_a_file(first: BinaryIO, second: BinaryIO) -> bool:
+    try:
+        return os.path.sameopenfile(first.fileno(), second.fileno())
+    except OSError:
+        return False

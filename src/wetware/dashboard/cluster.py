@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from dataclasses import asdict
+from itertools import groupby
 from typing import TYPE_CHECKING, Final, TypedDict
 
 from wetware.admin.accounts import Account, named_account, process_owners
@@ -18,10 +19,12 @@ from wetware.admin.processes import (
     with_waiting_children,
 )
 from wetware.admin.sandboxes import remove_sandbox, sandboxes_of
+from wetware.dashboard.seen import changed_error
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.lineage import printable
 from wetware.tokens.client import GatewayReport, TokenAdmin
+from wetware.work.node.last_output import OutputReader, text_of
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -37,7 +40,6 @@ __all__ = ["PROCESS_ACTIONS", "ClusterViews"]
 PROCESS_ACTIONS: Final = ("kill", "pause", "resume")
 MAX_TEXT_LENGTH: Final = 300
 MAX_LOG_BYTES: Final = 64 * 1024
-MAX_LOG_READS: Final = 32
 MIN_CPU_SAMPLE_SECONDS: Final = 1.0
 
 
@@ -54,35 +56,54 @@ class ClusterViews:
     def __init__(self, health: ClusterHealth) -> None:
         self._health = health
         self._fleet = health.fleet
-        self._previous: tuple[float, Mapping[str, Sequence[ProcessInfo]]] = (0.0, {})
+        self._samples: dict[str, tuple[float, Sequence[ProcessInfo]]] = {}  # the last one of each node
+
+    async def _sample(
+        self,
+    ) -> tuple[dict[str, Sequence[ProcessInfo]], dict[str, str], dict[str, dict[int, float]]]:
+        """Return by node: its processes, why it has not answered, and the CPU shares if they are known."""
+
+        # Each node has its own time, because a node that stalls delays the end of the whole query.
+        async def ask(node: RemoteNode) -> tuple[float, Sequence[ProcessInfo]]:
+            listed = await node.ps()
+            return time.monotonic(), listed
+
+        rows = self._fleet.rows
+        found, unreachable = await self._fleet.query_nodes_concurrently(rows, ask)
+        before = {row.peer: self._samples[row.peer] for row in rows if row.peer in self._samples}
+        self._samples, shares = before | found, {}
+        for row in (row for row in rows if row.peer in before and row.peer in found):
+            (then, old), (now, new) = before[row.peer], found[row.peer]
+            seconds = max(now - then, MIN_CPU_SAMPLE_SECONDS)
+            usages = compute_cpu_usage([row], {row.peer: old}, {row.peer: new}, seconds)
+            shares[row.peer] = {usage.info.pid: usage.share for usage in usages}
+        errors = {each.row.peer: each.why for each in unreachable}
+        return {peer: listed for peer, (_, listed) in found.items()}, errors, shares
 
     async def state(self) -> dict[str, object]:
         """Return all nodes and their process trees, with the CPU usage since the previous call."""
         fleet, name = self._fleet, self._health.node_name
         await self._health.refresh()
         rows = fleet.rows
-        found, unreachable = await fleet.processes(rows)
-        now = time.monotonic()
-        (then, before), self._previous = self._previous, (now, found)
-        usages = (
-            compute_cpu_usage(rows, before, found, max(now - then, MIN_CPU_SAMPLE_SECONDS)) if before else []
-        )
-        share = {(usage.row.peer, usage.info.pid): usage.share for usage in usages}
-        errors = {each.row.peer: each.why for each in unreachable}
+        found, errors, shares = await self._sample()
+        totals = {peer: sum(each.values()) for peer, each in shares.items()}
         listed = with_waiting_children({row.peer: found.get(row.peer, ()) for row in rows})
         parents = parent_addresses(listed)
         processes = [
             {
                 "key": f"{info.pid}@{peer}",
                 "pid": info.pid if info.pid > 0 else None,
-                "address": f"{info.pid}@{fleet.short.get(peer, peer)}",
+                "seen": _mark(info),
+                "created": info.created,
+                "address": f"{info.pid}@{name(peer)}",
+                "short_address": f"{info.pid}@{fleet.short.get(peer, peer)}",
                 "name": printable(info.name),
                 "parent": parents.get(f"{info.pid}@{peer}"),
                 "on": name(peer),
                 "lead": lead,
-                "command": printable(_shorten(" ".join((info.name, *info.args))), 2 * MAX_TEXT_LENGTH),
+                "command": _command(info),
                 "state": info.state if info.pid > 0 else "restarting",
-                "share": share.get((peer, info.pid), 0.0),
+                "share": shares.get(peer, {}).get(info.pid),
                 "memory": info.memory,
                 **supervision_json(info),
             }
@@ -101,7 +122,7 @@ class ClusterViews:
                 "path": row.path,
                 "meta": [_shorten(entry) for entry in row.meta],
                 "processes": len(found.get(row.peer, ())),
-                "share": sum(usage.share for usage in usages if usage.row is row),
+                "share": totals.get(row.peer),
                 "memory": sum(info.memory for info in found.get(row.peer, ())),
                 "store": row.has_store,
                 "votes": row.is_voter,
@@ -111,9 +132,9 @@ class ClusterViews:
         ]
         return {
             "summary": f"{pluralize(sum(map(len, found.values())), 'process', 'processes')} on "
-            f"{pluralize(len(rows), 'node', 'nodes')}, {sum(share.values()) * 100:.0f} % CPU",
+            f"{pluralize(len(rows), 'node', 'nodes')}, {sum(totals.values()) * 100:.0f} % CPU",
             "problem": "; ".join(f"{name(peer)}: {error}" for peer, error in errors.items()),
-            "time": now,
+            "time": time.monotonic(),
             "processes": processes,
             "nodes": nodes,
         }
@@ -174,18 +195,12 @@ class ClusterViews:
         return owners.get((target.node, target.pid), Account("")).to_json()
 
     async def output(self, target: str) -> dict[str, object]:
-        """Return the most recent output that a node has captured for the process `PID@NODE`."""
+        """Return the latest output of the process `PID@NODE` in order, and how many bytes are left out."""
         process = await self._fleet.reconnecting_process(parse_target(target), ended=True)
-        text = ""
-        for stderr in (False, True):
-            tail, offset = b"", 0
-            for _ in range(MAX_LOG_READS):  # bounded, because the process may write faster than this reads
-                start, chunk, ended = await process.log(stderr=stderr, offset=offset)
-                tail, offset = (tail + chunk)[-MAX_LOG_BYTES:], start + len(chunk)
-                if ended or not chunk:
-                    break
-            text += tail.decode(errors="replace")
-        return {"text": text}
+        reader = OutputReader(process, MAX_LOG_BYTES, whole_lines=True)
+        runs = groupby(await reader.read(final=True), lambda line: line.stderr)
+        parts = [{"stderr": stderr, "text": text_of(list(lines))} for stderr, lines in runs]
+        return {"parts": parts, "skipped": reader.skipped}
 
     async def stack(self, target: str) -> dict[str, object]:
         """Return where the threads and tasks of the Python process `PID@NODE` are."""
@@ -193,17 +208,27 @@ class ClusterViews:
         stack = await process.stack()
         return {"text": stack.format(), "unfolded": stack.format(all_frames=True)}
 
+    async def ended(self, text: str) -> dict[str, object]:
+        """Return the program and the exit reason of the process `PID@NODE`, which has ended."""
+        info = await (await self._fleet.process(parse_target(text), ended=True)).info()
+        return {
+            "name": printable(info.name),
+            "command": _command(info),
+            "reason": "" if info.reason is None else str(info.reason),
+            **supervision_json(info),
+        }
+
     async def description(self, target: str) -> dict[str, object]:
         """Return the description of the process `PID@NODE`, as `ww describe --json` does."""
         return asdict(await describe_process(self._fleet, parse_target(target)))
 
-    async def apply_action(self, action: str, target: Target) -> None:
-        """Apply one of `PROCESS_ACTIONS` to a process."""
-        if action == "kill":
-            await (await self._fleet.reconnecting_process(target)).kill()
-        else:
-            process = await self._fleet.process(target)
-            await (process.pause() if action == "pause" else process.resume())
+    async def apply_action(self, action: str, target: Target, seen: str) -> None:
+        """Apply one of `PROCESS_ACTIONS` to a process, unless it has changed since the page showed it."""
+        # The node binds this capability to one process, so a later one with its pid cannot be hit.
+        process = await self._fleet.process(target)
+        if _mark(await process.info()) != seen:
+            raise changed_error(f"process {target.pid}")
+        await {"kill": process.kill, "pause": process.pause, "resume": process.resume}[action]()
 
     async def control_sandbox(self, account: str, sandbox: str, *, remove: bool) -> None:
         """Remove or pause a kept sandbox. A busy one refuses the pause."""
@@ -211,6 +236,15 @@ class ClusterViews:
             await remove_sandbox(self._health, account, sandbox)
         else:
             await (await sandboxes_of(self._health, account))[sandbox].pause()
+
+
+def _command(info: ProcessInfo) -> str:
+    return printable(_shorten(" ".join((info.name, *info.args))), 2 * MAX_TEXT_LENGTH)
+
+
+def _mark(info: ProcessInfo) -> str:
+    """Return what an action must find unchanged. The other states alternate too often to count."""
+    return f"{info.created!r} {info.state == 'paused'}"
 
 
 def _shorten(text: str) -> str:

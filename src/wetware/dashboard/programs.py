@@ -51,7 +51,7 @@ class ProgramViews:
                 {
                     "key": each.id,
                     "by": each.by,
-                    "asks": str(each),
+                    "asks": each.text,
                     "seconds": round(now - each.since) if 0 < each.since < now else 0,
                     "approval": each.approval,
                 }

@@ -26,7 +26,9 @@ from wetware.admin.health import ClusterHealth
 from wetware.admin.http_server import Request, Response
 from wetware.admin.nodes import parse_target
 from wetware.base.uninterrupted import shield
+from wetware.dashboard.actors import ActorClassViews
 from wetware.dashboard.cluster import PROCESS_ACTIONS, ClusterViews
+from wetware.dashboard.problems import read_other_checks, read_overview
 from wetware.dashboard.work import WORK_ACTIONS, NotFoundError, WorkItemRef, WorkViews
 from wetware.errors import LocalError, WetwareError
 
@@ -39,6 +41,7 @@ if TYPE_CHECKING:
 __all__ = ["WebUi"]
 
 QUERY_CACHE_SECONDS: Final = 1.0
+CHECK_CACHE_SECONDS: Final = 4.0
 _CONTENT_TYPES: Final = {".html": "text/html", ".css": "text/css", ".js": "text/javascript"}
 _PAGE_HEADERS: Final = {
     "content-security-policy": "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
@@ -65,8 +68,11 @@ class _HttpError(LocalError):
 class _CachedQuery:
     """Shares one recent result of a query among all callers."""
 
-    def __init__(self, query: Callable[[], Coroutine[object, None, dict[str, object]]]) -> None:
+    def __init__(
+        self, query: Callable[[], Coroutine[object, None, dict[str, object]]], seconds: float
+    ) -> None:
         self._query = query
+        self._seconds = seconds
         self._task: asyncio.Task[dict[str, object]] | None = None
         self._started = 0.0
 
@@ -75,7 +81,7 @@ class _CachedQuery:
 
     async def get(self) -> dict[str, object]:
         now = time.monotonic()
-        if self._task is None or (self._task.done() and now - self._started > QUERY_CACHE_SECONDS):
+        if self._task is None or (self._task.done() and now - self._started > self._seconds):
             self._task, self._started = asyncio.create_task(self._query()), now
         return await shield(self._task)  # one tab that closes must not cancel it for the others
 
@@ -115,8 +121,11 @@ class WebUi:
         self._token = token.encode()
         self._hosts = hosts
         self._files = _static_files()
-        self._overview = _CachedQuery(self._read_overview)
-        self._state = _CachedQuery(self._read_state)
+        self._overview = _CachedQuery(self._read_overview, QUERY_CACHE_SECONDS)
+        self._state = _CachedQuery(self._read_state, QUERY_CACHE_SECONDS)
+        self._checks = _CachedQuery(
+            lambda: read_other_checks(self._require_cluster_views.health), CHECK_CACHE_SECONDS
+        )
 
     async def handle_request(self, request: Request) -> Response:
         """Return the response to a request."""
@@ -163,6 +172,8 @@ class WebUi:
         match request.method, request.path:
             case "GET", "/overview":
                 return await self._overview.get()
+            case "GET", "/checks":
+                return await self._checks.get()
             case "GET", "/state":
                 self._require_full_access()
                 return await self._state.get()
@@ -177,6 +188,10 @@ class WebUi:
                 return await self._require_cluster_views.health.list_work_page(**query, offset=int(offset))
             case "GET", "/detail":
                 return await self._require_cluster_views.work.describe(WorkItemRef.parse(fields))
+            case "GET", "/keys":
+                return await self._actor_class(fields).keys(fields.get("search", ""), fields.get("after", ""))
+            case "GET", "/key":
+                return await self._actor_class(fields).key(fields.get("key", ""))
             case "GET", "/account":
                 return await self._require_cluster_views.cluster.account(fields)
             case "GET", "/work":
@@ -191,18 +206,24 @@ class WebUi:
                 return await self._require_cluster_views.cluster.output(unquote(request.query))
             case "GET", "/description":
                 return await self._require_cluster_views.cluster.description(unquote(request.query))
+            case "GET", "/ended":
+                return await self._require_cluster_views.cluster.ended(unquote(request.query))
             case "GET", "/stack":
                 return await self._require_cluster_views.cluster.stack(unquote(request.query))
             case "POST", "/act":
                 return await self._run_action(request)
         raise _HttpError(HTTPStatus.NOT_FOUND, "not found")
 
+    def _actor_class(self, fields: Mapping[str, object]) -> ActorClassViews:
+        subject = WorkItemRef.parse(fields)
+        return ActorClassViews(self._require_cluster_views.health, subject.account, subject.name)
+
     async def _read_programs(self) -> dict[str, object]:
         return {} if self._programs is None else await self._programs.state()
 
     async def _read_overview(self) -> dict[str, object]:
         # The cluster comes first: an approval that it lists must already be among the requests.
-        health = {} if self._connected is None else await self._connected.health.overview()
+        health = {} if self._connected is None else await read_overview(self._connected.health)
         mode = "approvals" if self._approvals_only else "local" if self._connected is None else "cluster"
         overview = {"mode": mode, **health, **await self._read_programs()}
         if self._approvals_only:
@@ -254,6 +275,7 @@ class WebUi:
         finally:  # the page refreshes next, and must see the change
             self._overview.clear()
             self._state.clear()
+            self._checks.clear()
         return {}
 
     def _parse_action(self, fields: Mapping[str, object]) -> Awaitable[None]:
@@ -273,12 +295,24 @@ class WebUi:
             return self._require_cluster_views.cluster.control_sandbox(
                 str(fields["account"]), str(fields["sandbox"]), remove=what == "remove sandbox"
             )
+        if what in ("retry message", "discard message"):
+            return self._actor_class(fields).settle(
+                str(fields["id"]), str(fields["run"]), retry=what == "retry message"
+            )
+        if what == "dismiss":
+            return self._require_cluster_views.health.dismiss_node(str(fields["peer"]))
+        if what == "retry all":
+            return self._require_cluster_views.work.retry_failed(
+                WorkItemRef.parse(fields), str(fields.get("search", "")), int(str(fields["count"]))
+            )
         if what in WORK_ACTIONS:
-            return self._require_cluster_views.work.apply_action(what, WorkItemRef.parse(fields))
+            return self._require_cluster_views.work.apply_action(
+                what, WorkItemRef.parse(fields), str(fields.get("seen", ""))
+            )
         if what in PROCESS_ACTIONS:
             views, process = self._require_cluster_views.cluster, fields["process"]
             if isinstance(process, str):
-                return views.apply_action(what, parse_target(process))
+                return views.apply_action(what, parse_target(process), str(fields["seen"]))
         raise ValueError(what)
 
 

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.admin.accounts import AccountWork
 from wetware.admin.durable_actors import query_classes
 from wetware.base.typed_values.envelope import opened
+from wetware.dashboard.seen import SeenAccess, changed_error, read_mark
 from wetware.dashboard.service import describe_service
 from wetware.errors import LocalError
 from wetware.process.reasons import Killed, Limit
@@ -31,6 +32,7 @@ from wetware.work.core.functions import (
 from wetware.work.core.records import DONE_PREFIX, JOB_PREFIX, Job, RecordKey
 from wetware.work.functions import Functions
 from wetware.work.jobs import Jobs
+from wetware.work.monitor.ordering import has_words
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -48,7 +50,6 @@ __all__ = ["WORK_ACTIONS", "NotFoundError", "WorkItemRef", "WorkViews"]
 
 WORK_ACTIONS: Final = (
     "retry",
-    "retry all",
     "restart",
     "cancel",
     "remove",
@@ -56,6 +57,7 @@ WORK_ACTIONS: Final = (
     "pause work",
     "resume work",
 )
+_MARKED_KINDS: Final = ("job", "function")
 MAX_VALUE_LENGTH: Final = 20_000
 MAX_COUNTED_JOBS: Final = 1000
 MAX_LISTED_ATTACHMENTS: Final = 200
@@ -138,7 +140,10 @@ class WorkViews:
         }
         if subject.kind not in views:
             raise NotFoundError(f"unknown kind {subject.kind[:40]!r}: use one of {', '.join(views)}")
-        return await views[subject.kind](subject)
+        if subject.kind not in _MARKED_KINDS:
+            return await views[subject.kind](subject)
+        seen = await read_mark(self._account_access_for(subject), self._queue(subject).name, subject.name)
+        return {"seen": seen, **await views[subject.kind](subject)}
 
     def _describe_waiting_reason(self, waiting: WaitingReason) -> dict[str, object]:
         return {
@@ -386,29 +391,54 @@ class WorkViews:
             value = text
         await Functions(self._account_access_for(subject)).answer(address, value)
 
-    async def apply_action(self, action: str, subject: WorkItemRef) -> None:
+    async def retry_failed(self, subject: WorkItemRef, search: str, count: int) -> None:
+        """Retry the failed jobs that match a search, unless they are more than the `count` that was shown."""
+        queue = self._queue(subject)
+        keys = [
+            each.key
+            async for each in queue.states()
+            if each.state == "failed" and not isinstance(each.reason, Killed) and has_words(each.key, search)
+        ]
+        if len(keys) > count:
+            raise LocalError(
+                f"nothing was done: there are {len(keys)} such jobs, but the page showed {count}; "
+                "check them again, or use `ww job retry`"
+            )
+        if not keys or not await queue.retry(*keys):
+            raise changed_error("the list of failed jobs")
+
+    async def apply_action(self, action: str, subject: WorkItemRef, seen: str) -> None:
         """Apply one of `WORK_ACTIONS` to a work item.
 
-        Raises `LocalError` if the item's state does not allow the action.
+        Raises `LocalError` if the item's state does not allow the action, or if a job or function no longer
+        has the mark `seen`.
         """
-        queue, name, changed = self._queue(subject), subject.name, 1
+        access, queue, name, changed = (
+            self._account_access_for(subject),
+            self._queue(subject),
+            subject.name,
+            1,
+        )
+        if subject.kind in _MARKED_KINDS:
+            if await read_mark(access, queue.name, name) != seen:  # the action may end before any commit
+                raise changed_error(repr(name))
+            access = SeenAccess(access, queue.name, name, seen)
+            queue = Jobs(access, queue.name)
         match subject.kind, action:
             case "job", "retry":
                 changed = await queue.retry(name)
-            case "job", "retry all":
-                changed = await queue.retry()
             case "job", "cancel":
                 changed = await queue.cancel(name)
             case "job", "remove":
                 await queue.remove(name)
             case "function", "retry":
-                await Functions(self._account_access_for(subject)).retry(name)
+                await Functions(access).retry(name)
             case "function", "restart":
-                await Functions(self._account_access_for(subject)).restart(name)
+                await Functions(access).restart(name)
             case "function", "cancel":
-                changed = await Functions(self._account_access_for(subject)).cancel(name)
+                changed = await Functions(access).cancel(name)
             case "function", "remove":
-                await Functions(self._account_access_for(subject)).remove(name)
+                await Functions(access).remove(name)
             case "queue" | "schedule", "pause work" | "resume work":
                 change = queue.pause if action == "pause work" else queue.resume
                 await change(schedule=name if subject.kind == "schedule" else None)

@@ -86,14 +86,11 @@ class DurableActorsExtension(Extension):
         from wetware.durable_actors.node.server import ActorsServer
 
         report = partial(self._report, account, introduced=introduced)
-        return {ACTORS_CAPABILITY: ActorsServer(partial(self._actors_of, account), report)}
+        of = partial(self._chosen_actors, account, introduced=introduced)
+        return {ACTORS_CAPABILITY: ActorsServer(partial(self._actors_of, account), report, of)}
 
-    async def _report(self, account: PeerId, wanted: str, name: str, *, introduced: bool) -> str:
-        import json
-
-        from wetware.cluster.keys.identity import PeerId
-        from wetware.durable_actors.node.reports import class_reports
-
+    def _check_scope(self, account: PeerId, wanted: str, *, introduced: bool) -> bool:
+        """Raise `RemoteError` unless an account may see the wanted one. Return whether it is an operator."""
         assert self._cluster is not None, "this node is a member"
         is_operator = self._cluster.policy.decide(account).is_operator(introduced=introduced)
         if not is_operator and wanted not in ("", account.text):
@@ -101,12 +98,28 @@ class DurableActorsExtension(Extension):
                 f"the account {account} needs the grant 'all', and a direct connection to this node, to see "
                 "other accounts' classes"
             )
+        return is_operator
+
+    def _chosen_actors(self, account: PeerId, wanted: str, *, introduced: bool) -> AccountActors:
+        from wetware.cluster.keys.identity import PeerId
+
+        own = self._actors_of(account)
+        self._check_scope(account, wanted, introduced=introduced)
+        return self._actors_of(PeerId.parse(wanted)) if wanted else own
+
+    async def _report(self, account: PeerId, wanted: str, name: str, key: str, *, introduced: bool) -> str:
+        import json
+
+        from wetware.cluster.keys.identity import PeerId
+        from wetware.durable_actors.node.reports import class_reports
+
+        is_operator = self._check_scope(account, wanted, introduced=introduced)
         if not self._kv.store.exists:  # a read would create a store
             return "[]"
         # Parsed, because it becomes part of the records' keys.
         scope = PeerId.parse(wanted).text if wanted else None if is_operator and not name else account.text
         index = await self._work.index_follower.index()
-        return json.dumps(await class_reports(self._cluster_hosts(), index, scope, name))
+        return json.dumps(await class_reports(self._cluster_hosts(), index, scope, name, key))
 
     @cached_property
     def _metrics(self) -> ActorMetrics:

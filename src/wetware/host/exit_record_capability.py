@@ -10,6 +10,7 @@ from wetware.host.process import new_process_id, output_not_retained_error
 from wetware.host.process_stack import ended_error
 from wetware.schema.process_capnp import Process_Server
 from wetware.spawn.process_info import exit_reason_fields, info_fields
+from wetware.wasm.streams.write_times import WRITE_TIMES_OFFSET
 
 if TYPE_CHECKING:
     from wetware.host.executor_capability import ExecutorFacade
@@ -52,6 +53,8 @@ class ExitRecordFacade(Process_Server):
         record = self._checked_record()
         if (tail := record.stderr if stderr else record.stdout) is None:
             raise output_not_retained_error(record.info.pid, stderr=stderr)
+        if WRITE_TIMES_OFFSET <= offset < 2 * WRITE_TIMES_OFFSET and (times := record.times[stderr]):
+            return {"content": times.encode(offset - WRITE_TIMES_OFFSET, limit), "offset": offset}
         start, content = tail
         begin = min(max(offset - start, 0), len(content))
         end = begin + limit

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 
     from wetware.host.process import Process
     from wetware.process.owner import Owner
+    from wetware.wasm.streams.write_times import WriteTimes
 
 __all__ = ["ExitRecord", "ExitRecords"]
 
@@ -40,9 +41,10 @@ class ExitRecord:
 
     Attributes:
         stdout, stderr: the offset and the content of the stream's last bytes; None if it is not retained.
+        times: when the lines of stdout and of stderr were written, if that is needed to order them.
     """
 
-    __slots__ = ("id", "info", "owner", "reason", "stderr", "stdout")
+    __slots__ = ("id", "info", "owner", "reason", "stderr", "stdout", "times")
 
     def __init__(self, process: Process, reason: ExitReason, owner: Owner | None) -> None:
         info = process.executor.final_info(process)
@@ -59,6 +61,9 @@ class ExitRecord:
         stdout, stderr = process.logs
         self.stdout = None if stdout is None else stdout.tail(RETAINED_OUTPUT_BYTES)
         self.stderr = None if stderr is None else stderr.tail(RETAINED_OUTPUT_BYTES)
+        self.times: tuple[WriteTimes | None, WriteTimes | None] = None, None
+        if stdout is not None and stderr is not None and stdout.tail(1)[1] and stderr.tail(1)[1]:
+            self.times = stdout.tail_times(RETAINED_OUTPUT_BYTES), stderr.tail_times(RETAINED_OUTPUT_BYTES)
 
 
 class ExitRecords:
@@ -117,6 +122,7 @@ class ExitRecords:
         queue = self._queues[key]
         record = queue.popleft()
         record.stdout = record.stderr = None
+        record.times = None, None
         self._count -= 1
         if not queue:
             del self._queues[key]

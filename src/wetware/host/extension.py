@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
     from wetware.cluster.core.heartbeat import Heartbeat
+    from wetware.cluster.core.lost_nodes import LostNodes
     from wetware.cluster.core.policy import Grant, Policy
     from wetware.cluster.core.routing_table import Record
     from wetware.cluster.keys.cluster_key import KeyRing
@@ -70,6 +71,7 @@ class ClusterContext:
         heartbeat: returns this node's last heartbeat.
         keys: returns the cluster keys, or None if the cluster has none.
         announce: makes the next heartbeat carry the current `Extension.metadata`.
+        lost_nodes: the nodes that have gone without stopping.
         vote: whether this node may vote in the key-value store; None if its reachability decides that.
         awaited_seeds: describes the seeds of which one must respond before this node may assume that it
             knows its cluster. The result is empty once that is the case.
@@ -88,6 +90,7 @@ class ClusterContext:
     heartbeat: Callable[[], Heartbeat]
     keys: Callable[[], KeyRing | None]
     announce: Callable[[], None]
+    lost_nodes: LostNodes
     vote: bool | None = None
     awaited_seeds: Callable[[], Sequence[str]] = tuple
     runtime: Path | None = None

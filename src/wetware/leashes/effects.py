@@ -40,11 +40,11 @@ MethodKey: TypeAlias = tuple[int, int]
 
 EFFECTS: Final = {
     "accounts:Accounts": "whoami list purge secretsNeeding monitor workRefusal versionRefusal",
-    "accounts:Monitor": "overview list work clock killSandbox",
+    "accounts:Monitor": "overview list work clock killSandbox lostNodes dismissNode",
     "actors:ActorHost": "call",
     "actors:Actors": (
         "call events create purge names keys messages settle restart>settle release "
-        "report>names,keys,messages"
+        "report>names,keys,messages of*"
     ),
     "actors:Rows": "get scan",
     "actors:Turns": "run",

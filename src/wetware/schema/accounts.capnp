@@ -48,6 +48,12 @@ interface Monitor {
 
   killSandbox @4 (account :Text, sandbox :Text) -> ();
   # Delete a kept sandbox or named session, if it exists.
+
+  lostNodes @5 () -> (json :Text);
+  # The nodes that this one has seen go without stopping (`cluster/core/lost_nodes.py`). Needs only the grant `view`.
+
+  dismissNode @6 (peer :Text) -> ();
+  # Make this node forget one of them. Needs the grant "all".
 }
 
 struct Account {

@@ -293,6 +293,25 @@ class Monitor_KillSandboxParams(_rt.StructReader, size=(0, 2), id=0x8563d14267d0
         return _rt.new_message(Monitor_KillSandboxParams_Builder, fields)
 class Monitor_KillSandboxParams_Builder(Monitor_KillSandboxParams, _rt.StructBuilder): __slots__ = ()
 
+class Monitor_LostNodesResults(_rt.StructReader, size=(0, 1), id=0xbc7fb626e4dc271e):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Monitor_LostNodesResults_Builder"
+    json: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Monitor_LostNodesResults_Fields]) -> Monitor_LostNodesResults_Builder:
+        return _rt.new_message(Monitor_LostNodesResults_Builder, fields)
+class Monitor_LostNodesResults_Builder(Monitor_LostNodesResults, _rt.StructBuilder): __slots__ = ()
+class Monitor_LostNodesResults_Promise(_rt.PendingCall[Monitor_LostNodesResults]): __slots__ = ()
+
+class Monitor_DismissNodeParams(_rt.StructReader, size=(0, 1), id=0xb0724fa4f7f160db):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Monitor_DismissNodeParams_Builder"
+    peer: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Monitor_DismissNodeParams_Fields]) -> Monitor_DismissNodeParams_Builder:
+        return _rt.new_message(Monitor_DismissNodeParams_Builder, fields)
+class Monitor_DismissNodeParams_Builder(Monitor_DismissNodeParams, _rt.StructBuilder): __slots__ = ()
+
 class Monitor(_rt.Client, id=0x97db3dbdbefca72a):
     """Reports on durable work, for `ww ui` and `ww doctor`. All methods except `clock` need the grant `jobs`. They cover the
     caller's own work or, with the grant "all", that of every account. `work/monitor/reports.py` defines the JSON.
@@ -308,6 +327,10 @@ class Monitor(_rt.Client, id=0x97db3dbdbefca72a):
     ClockResults: _rt.TypeAlias = "Monitor_ClockResults"
     KillSandboxParams: _rt.TypeAlias = "Monitor_KillSandboxParams"
     KillSandboxResults: _rt.TypeAlias = "_rt.Empty"
+    LostNodesParams: _rt.TypeAlias = "_rt.Empty"
+    LostNodesResults: _rt.TypeAlias = "Monitor_LostNodesResults"
+    DismissNodeParams: _rt.TypeAlias = "Monitor_DismissNodeParams"
+    DismissNodeResults: _rt.TypeAlias = "_rt.Empty"
     Server: _rt.TypeAlias = "Monitor_Server"
     @_rt.method(0)
     def overview(self) -> Monitor_OverviewResults_Promise:
@@ -331,6 +354,14 @@ class Monitor(_rt.Client, id=0x97db3dbdbefca72a):
     def kill_sandbox(self, **params: _rt.Unpack[Monitor_KillSandboxParams_Fields]) -> _rt.Empty_Promise:
         """Delete a kept sandbox or named session, if it exists."""
         ...
+    @_rt.method(5)
+    def lost_nodes(self) -> Monitor_LostNodesResults_Promise:
+        """The nodes that this one has seen go without stopping (`cluster/core/lost_nodes.py`). Needs only the grant `view`."""
+        ...
+    @_rt.method(6)
+    def dismiss_node(self, **params: _rt.Unpack[Monitor_DismissNodeParams_Fields]) -> _rt.Empty_Promise:
+        """Make this node forget one of them. Needs the grant "all"."""
+        ...
 class Monitor_Server(_rt.Server, client=Monitor):
     __slots__ = ()
     @_rt.abstractmethod
@@ -353,6 +384,14 @@ class Monitor_Server(_rt.Server, client=Monitor):
     @_rt.abstractmethod
     async def kill_sandbox(
         self, *, account: str, sandbox: str, context: _rt.CallContext,
+    ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+    @_rt.abstractmethod
+    async def lost_nodes(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[Monitor_LostNodesResults, Monitor_LostNodesResults_Fields]: ...
+    @_rt.abstractmethod
+    async def dismiss_node(
+        self, *, peer: str, context: _rt.CallContext,
     ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
 
 class Account_Usage(_rt.StructReader, size=(2, 1), id=0xf7aa4d170128edbb):
@@ -438,6 +477,12 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Monitor_ClockResults_Fields = _rt.TypedDict("Monitor_ClockResults_Fields", {"time": "float"}, total=False)
     Monitor_KillSandboxParams_Fields = _rt.TypedDict("Monitor_KillSandboxParams_Fields", {
         "account": "str | None", "sandbox": "str | None",
+    }, total=False)
+    Monitor_LostNodesResults_Fields = _rt.TypedDict("Monitor_LostNodesResults_Fields", {
+        "json": "str",
+    }, total=False)
+    Monitor_DismissNodeParams_Fields = _rt.TypedDict("Monitor_DismissNodeParams_Fields", {
+        "peer": "str | None",
     }, total=False)
     Account_Usage_Fields = _rt.TypedDict("Account_Usage_Fields", {
         "resource": "str", "used": "int", "limit": "int",

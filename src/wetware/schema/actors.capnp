@@ -80,24 +80,29 @@ interface Actors {
   names @4 () -> (names :List(Text));
   # List the classes that were created and not purged.
 
-  keys @5 (name :Text, after :Text) -> (keys :List(Key), next :Text);
-  # Return one page. `next` is the `after` of the following page, or empty at the end.
+  keys @5 (name :Text, after :Text, prefix :Text, limit :UInt32) -> (keys :List(Key), next :Text);
+  # Return one page. `next` is the `after` of the following page, or empty at the end. A `limit` of 0 is the largest.
 
   messages @6 (name :Text, after :Text) -> (messages :List(Message), next :Text);
   # Return one page of the pending and failed messages to a class.
 
-  settle @7 (name :Text, id :Text, retry :Bool) -> (found :Bool);
-  # Retry a message whose method has failed, or else delete it.
+  settle @7 (name :Text, id :Text, retry :Bool, run :Text) -> (found :Bool);
+  # Retry a message whose method has failed, or else delete it. If `run` is given, it must be the message's.
 
-  report @8 (account :Text, name :Text) -> (json :Text);
+  report @8 (account :Text, name :Text, key :Text) -> (json :Text);
   # This node's numbers for each class (`wetware/durable_actors/node/reports.py`), or details of the one with
   # this name. An operator who has logged in directly sees all accounts, or the given one. Others see their own.
+  # With a key, the details are that key's messages.
 
   release @9 (receipts :Text) -> ();
   # Delete the `Response.receipts` of calls that the caller will not repeat. Idempotent.
 
   restart @10 (name :Text, id :Text) -> (found :Bool);
   # Retry a message as `settle` does, but give its calls new ids.
+
+  of @11 (account :Text) -> (actors :Actors);
+  # Return the actors of the caller's account or, for an operator who has logged in directly, of any account.
+  # Nodes without this method ignore the parameters `prefix`, `limit`, `run`, and the `key` of `report`.
 
   struct Key {
     key @0 :Text;
@@ -118,6 +123,9 @@ interface Actors {
     isFailing @9 :Bool;
     arguments @10 :Text;
     # For a person to read.
+    run @11 :Text;
+    # Distinguishes it from other messages that its id has had, or will have.
+    isAlarm @12 :Bool;
   }
 }
 

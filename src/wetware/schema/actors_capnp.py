@@ -117,7 +117,7 @@ class Actors_Key(_rt.StructReader, size=(2, 1), id=0xc302f99b95b7ab28):
 class Actors_Key_Builder(Actors_Key, _rt.StructBuilder): __slots__ = ()
 class Actors_Key_Promise(_rt.PendingCall[Actors_Key]): __slots__ = ()
 
-class Actors_Message(_rt.StructReader, size=(2, 7), id=0xc08a6610bf1cea7e):
+class Actors_Message(_rt.StructReader, size=(2, 8), id=0xc08a6610bf1cea7e):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Actors_Message_Builder"
     id: _rt.Text = _rt.at(0)
@@ -131,6 +131,8 @@ class Actors_Message(_rt.StructReader, size=(2, 7), id=0xc08a6610bf1cea7e):
     has_failed: _rt.Bool = _rt.at(96)
     is_failing: _rt.Bool = _rt.at(97)
     arguments: _rt.Text = _rt.at(6, doc="""For a person to read.""")
+    run: _rt.Text = _rt.at(7, doc="""Distinguishes it from other messages that its id has had, or will have.""")
+    is_alarm: _rt.Bool = _rt.at(98)
     @staticmethod
     def new(**fields: _rt.Unpack[Actors_Message_Fields]) -> Actors_Message_Builder:
         return _rt.new_message(Actors_Message_Builder, fields)
@@ -217,11 +219,13 @@ class Actors_NamesResults_Builder(Actors_NamesResults, _rt.StructBuilder):
     init_names: _rt.InitList[str] = _rt.init("names")
 class Actors_NamesResults_Promise(_rt.PendingCall[Actors_NamesResults]): __slots__ = ()
 
-class Actors_KeysParams(_rt.StructReader, size=(0, 2), id=0xb6efae24bb48d3bd):
+class Actors_KeysParams(_rt.StructReader, size=(1, 3), id=0xb6efae24bb48d3bd):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Actors_KeysParams_Builder"
     name: _rt.Text = _rt.at(0)
     after: _rt.Text = _rt.at(1)
+    prefix: _rt.Text = _rt.at(2)
+    limit: _rt.UInt32 = _rt.at(0)
     @staticmethod
     def new(**fields: _rt.Unpack[Actors_KeysParams_Fields]) -> Actors_KeysParams_Builder:
         return _rt.new_message(Actors_KeysParams_Builder, fields)
@@ -263,12 +267,13 @@ class Actors_MessagesResults_Builder(Actors_MessagesResults, _rt.StructBuilder):
     init_messages: _rt.InitList[Actors_Message_Builder] = _rt.init("messages")
 class Actors_MessagesResults_Promise(_rt.PendingCall[Actors_MessagesResults]): __slots__ = ()
 
-class Actors_SettleParams(_rt.StructReader, size=(1, 2), id=0xcbfd412acc21d864):
+class Actors_SettleParams(_rt.StructReader, size=(1, 3), id=0xcbfd412acc21d864):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Actors_SettleParams_Builder"
     name: _rt.Text = _rt.at(0)
     id: _rt.Text = _rt.at(1)
     retry: _rt.Bool = _rt.at(0)
+    run: _rt.Text = _rt.at(2)
     @staticmethod
     def new(**fields: _rt.Unpack[Actors_SettleParams_Fields]) -> Actors_SettleParams_Builder:
         return _rt.new_message(Actors_SettleParams_Builder, fields)
@@ -284,11 +289,12 @@ class Actors_SettleResults(_rt.StructReader, size=(1, 0), id=0xc11fc881a37f1f37)
 class Actors_SettleResults_Builder(Actors_SettleResults, _rt.StructBuilder): __slots__ = ()
 class Actors_SettleResults_Promise(_rt.PendingCall[Actors_SettleResults]): __slots__ = ()
 
-class Actors_ReportParams(_rt.StructReader, size=(0, 2), id=0x92d4273df6f81cdb):
+class Actors_ReportParams(_rt.StructReader, size=(0, 3), id=0x92d4273df6f81cdb):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Actors_ReportParams_Builder"
     account: _rt.Text = _rt.at(0)
     name: _rt.Text = _rt.at(1)
+    key: _rt.Text = _rt.at(2)
     @staticmethod
     def new(**fields: _rt.Unpack[Actors_ReportParams_Fields]) -> Actors_ReportParams_Builder:
         return _rt.new_message(Actors_ReportParams_Builder, fields)
@@ -333,6 +339,28 @@ class Actors_RestartResults(_rt.StructReader, size=(1, 0), id=0xc0b27f30e633c528
 class Actors_RestartResults_Builder(Actors_RestartResults, _rt.StructBuilder): __slots__ = ()
 class Actors_RestartResults_Promise(_rt.PendingCall[Actors_RestartResults]): __slots__ = ()
 
+class Actors_OfParams(_rt.StructReader, size=(0, 1), id=0x88c7dfdeb248f2fb):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Actors_OfParams_Builder"
+    account: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Actors_OfParams_Fields]) -> Actors_OfParams_Builder:
+        return _rt.new_message(Actors_OfParams_Builder, fields)
+class Actors_OfParams_Builder(Actors_OfParams, _rt.StructBuilder): __slots__ = ()
+
+class Actors_OfResults(_rt.StructReader, size=(0, 1), id=0xe8888f899ca18de5):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Actors_OfResults_Builder"
+    actors: _rt.Interface[Actors, Actors_Server] = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Actors_OfResults_Fields]) -> Actors_OfResults_Builder:
+        return _rt.new_message(Actors_OfResults_Builder, fields)
+class Actors_OfResults_Builder(Actors_OfResults, _rt.StructBuilder): __slots__ = ()
+class Actors_OfResults_Pipeline(_rt.Pipeline):
+    __slots__ = ()
+    actors: _rt.Pipelined[Actors] = _rt.pipelined(0)
+class Actors_OfResults_Promise(Actors_OfResults_Pipeline, _rt.PendingCall[Actors_OfResults]): __slots__ = ()
+
 class Actors(_rt.Client, id=0xc131b7b97a63b0c4):
     """The durable actors of one account. A class's code is a service, so it is deployed through `jobs`."""
     __slots__ = ()
@@ -360,6 +388,8 @@ class Actors(_rt.Client, id=0xc131b7b97a63b0c4):
     ReleaseResults: _rt.TypeAlias = "_rt.Empty"
     RestartParams: _rt.TypeAlias = "Actors_RestartParams"
     RestartResults: _rt.TypeAlias = "Actors_RestartResults"
+    OfParams: _rt.TypeAlias = "Actors_OfParams"
+    OfResults: _rt.TypeAlias = "Actors_OfResults"
     Server: _rt.TypeAlias = "Actors_Server"
     @_rt.method(0)
     def call(self, **params: _rt.Unpack[Actors_CallParams_Fields]) -> Actors_CallResults_Promise: ...
@@ -383,7 +413,7 @@ class Actors(_rt.Client, id=0xc131b7b97a63b0c4):
         ...
     @_rt.method(5)
     def keys(self, **params: _rt.Unpack[Actors_KeysParams_Fields]) -> Actors_KeysResults_Promise:
-        """Return one page. `next` is the `after` of the following page, or empty at the end."""
+        """Return one page. `next` is the `after` of the following page, or empty at the end. A `limit` of 0 is the largest."""
         ...
     @_rt.method(6)
     def messages(self, **params: _rt.Unpack[Actors_MessagesParams_Fields]) -> Actors_MessagesResults_Promise:
@@ -391,12 +421,13 @@ class Actors(_rt.Client, id=0xc131b7b97a63b0c4):
         ...
     @_rt.method(7)
     def settle(self, **params: _rt.Unpack[Actors_SettleParams_Fields]) -> Actors_SettleResults_Promise:
-        """Retry a message whose method has failed, or else delete it."""
+        """Retry a message whose method has failed, or else delete it. If `run` is given, it must be the message's."""
         ...
     @_rt.method(8)
     def report(self, **params: _rt.Unpack[Actors_ReportParams_Fields]) -> Actors_ReportResults_Promise:
         """This node's numbers for each class (`wetware/durable_actors/node/reports.py`), or details of the one with
         this name. An operator who has logged in directly sees all accounts, or the given one. Others see their own.
+        With a key, the details are that key's messages.
         """
         ...
     @_rt.method(9)
@@ -406,6 +437,12 @@ class Actors(_rt.Client, id=0xc131b7b97a63b0c4):
     @_rt.method(10)
     def restart(self, **params: _rt.Unpack[Actors_RestartParams_Fields]) -> Actors_RestartResults_Promise:
         """Retry a message as `settle` does, but give its calls new ids."""
+        ...
+    @_rt.method(11)
+    def of(self, **params: _rt.Unpack[Actors_OfParams_Fields]) -> Actors_OfResults_Promise:
+        """Return the actors of the caller's account or, for an operator who has logged in directly, of any account.
+        Nodes without this method ignore the parameters `prefix`, `limit`, `run`, and the `key` of `report`.
+        """
         ...
 class Actors_Server(_rt.Server, client=Actors):
     __slots__ = ()
@@ -431,7 +468,7 @@ class Actors_Server(_rt.Server, client=Actors):
     ) -> _rt.Returns[Actors_NamesResults, Actors_NamesResults_Fields]: ...
     @_rt.abstractmethod
     async def keys(
-        self, *, name: str, after: str, context: _rt.CallContext,
+        self, *, name: str, after: str, prefix: str, limit: int, context: _rt.CallContext,
     ) -> _rt.Returns[Actors_KeysResults, Actors_KeysResults_Fields]: ...
     @_rt.abstractmethod
     async def messages(
@@ -439,11 +476,11 @@ class Actors_Server(_rt.Server, client=Actors):
     ) -> _rt.Returns[Actors_MessagesResults, Actors_MessagesResults_Fields]: ...
     @_rt.abstractmethod
     async def settle(
-        self, *, name: str, id: str, retry: bool, context: _rt.CallContext,
+        self, *, name: str, id: str, retry: bool, run: str, context: _rt.CallContext,
     ) -> _rt.Returns[Actors_SettleResults, Actors_SettleResults_Fields]: ...
     @_rt.abstractmethod
     async def report(
-        self, *, account: str, name: str, context: _rt.CallContext,
+        self, *, account: str, name: str, key: str, context: _rt.CallContext,
     ) -> _rt.Returns[Actors_ReportResults, Actors_ReportResults_Fields]: ...
     @_rt.abstractmethod
     async def release(
@@ -453,6 +490,10 @@ class Actors_Server(_rt.Server, client=Actors):
     async def restart(
         self, *, name: str, id: str, context: _rt.CallContext,
     ) -> _rt.Returns[Actors_RestartResults, Actors_RestartResults_Fields]: ...
+    @_rt.abstractmethod
+    async def of(
+        self, *, account: str, context: _rt.CallContext,
+    ) -> _rt.Returns[Actors_OfResults, Actors_OfResults_Fields]: ...
 
 class ActorHost_CallParams(_rt.StructReader, size=(0, 2), id=0x92638d98fbdc0a79):
     __slots__ = ()
@@ -686,6 +727,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Actors_Message_Fields = _rt.TypedDict("Actors_Message_Fields", {
         "id": "str", "key": "str", "method": "str", "sender": "str", "label": "str", "due": "float",
         "attempts": "int", "error": "str", "has_failed": "bool", "is_failing": "bool", "arguments": "str",
+        "run": "str", "is_alarm": "bool",
     }, total=False)
     Actors_CallParams_Fields = _rt.TypedDict("Actors_CallParams_Fields", {
         "request": "Request | Request_Fields | None",
@@ -709,7 +751,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "names": "_rt.Iterable[str]",
     }, total=False)
     Actors_KeysParams_Fields = _rt.TypedDict("Actors_KeysParams_Fields", {
-        "name": "str | None", "after": "str | None",
+        "name": "str | None", "after": "str | None", "prefix": "str | None", "limit": "int",
     }, total=False)
     Actors_KeysResults_Fields = _rt.TypedDict("Actors_KeysResults_Fields", {
         "keys": "_rt.Iterable[Actors_Key | Actors_Key_Fields]", "next": "str",
@@ -721,11 +763,11 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "messages": "_rt.Iterable[Actors_Message | Actors_Message_Fields]", "next": "str",
     }, total=False)
     Actors_SettleParams_Fields = _rt.TypedDict("Actors_SettleParams_Fields", {
-        "name": "str | None", "id": "str | None", "retry": "bool",
+        "name": "str | None", "id": "str | None", "retry": "bool", "run": "str | None",
     }, total=False)
     Actors_SettleResults_Fields = _rt.TypedDict("Actors_SettleResults_Fields", {"found": "bool"}, total=False)
     Actors_ReportParams_Fields = _rt.TypedDict("Actors_ReportParams_Fields", {
-        "account": "str | None", "name": "str | None",
+        "account": "str | None", "name": "str | None", "key": "str | None",
     }, total=False)
     Actors_ReportResults_Fields = _rt.TypedDict("Actors_ReportResults_Fields", {"json": "str"}, total=False)
     Actors_ReleaseParams_Fields = _rt.TypedDict("Actors_ReleaseParams_Fields", {
@@ -736,6 +778,10 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Actors_RestartResults_Fields = _rt.TypedDict("Actors_RestartResults_Fields", {
         "found": "bool",
+    }, total=False)
+    Actors_OfParams_Fields = _rt.TypedDict("Actors_OfParams_Fields", {"account": "str | None"}, total=False)
+    Actors_OfResults_Fields = _rt.TypedDict("Actors_OfResults_Fields", {
+        "actors": "Actors | Actors_Server | None",
     }, total=False)
     ActorHost_CallParams_Fields = _rt.TypedDict("ActorHost_CallParams_Fields", {
         "request": "Request | Request_Fields | None", "origin": "Origin | Origin_Fields | None",

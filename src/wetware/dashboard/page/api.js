@@ -26,7 +26,7 @@ export async function request(path, body) {
   return known.get(path);
 }
 
-async function send(path, body) {
+export async function send(path, body) {
   const options = { headers: { Authorization: `Bearer ${localStorage.getItem("token") ?? ""}` } };
   if (body) Object.assign(options, { method: "POST", body: JSON.stringify(body) });
   let response;
@@ -57,6 +57,13 @@ export function currentRoute() {
   return { path: path.split("/").map(decodeURIComponent), query: Object.fromEntries(new URLSearchParams(query)) };
 }
 
+const lastQueries = new Map(); // by the address of a view without its query
+
+export const rememberQuery = (hash) => lastQueries.set(hash.split("?")[0], hash);
+
+/** Add the order, search and page with which a view was last shown to its address. */
+export const asLastShown = (hash) => lastQueries.get(hash) ?? hash;
+
 export function showBanner(id, text, isError = true) {
   if ($(id).textContent !== text) $(id).textContent = text;
   $(id).hidden = !text;
@@ -72,13 +79,13 @@ export async function act(fields, success, next) {
   pending.add(key);
   try {
     await request("/act", fields);
-    if (next) history.pushState(null, "", next);
+    if (next) history.pushState(null, "", asLastShown(next));
     showBanner("notice", success, false);
   } catch (error) {
     showBanner("notice", error.message);
   }
   pending.delete(key);
-  dispatchEvent(new Event("refresh"));
+  dispatchEvent(new Event("acted"));
 }
 
 /** Ask for confirmation before an action that cannot be undone. */

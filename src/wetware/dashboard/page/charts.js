@@ -30,8 +30,9 @@ function chart(title, field, format, minScale) {
 
 /** Add the `share` of a core and the `memory` that were measured at `time`, and draw all samples. */
 export function usageCharts(time, { share, memory }) {
-  if (samples.at(-1)?.time !== time) samples.push({ time, share, memory });
+  if (share !== null && samples.at(-1)?.time !== time) samples.push({ time, share, memory });
   // Dropping every second sample bounds the memory, and keeps the whole period.
   if (samples.length > MAX_SAMPLES) samples = samples.filter((_, at) => at % 2 === 0);
+  if (!samples.length) return h("p.muted", null, "Measuring the CPU time …");
   return h("div.charts", null, chart("CPU", "share", percent, MIN_CPU_SCALE), chart("Memory", "memory", size, 1));
 }

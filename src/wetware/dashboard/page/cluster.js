@@ -13,7 +13,7 @@ export const nodeLink = (process) => link(process.on, ["node", process.key.split
 
 export function processButtons(process) {
   const about = `${process.pid} on ${process.on}`;
-  const run = (what, success) => () => act({ what, process: process.key }, `Process ${about} was ${success}.`);
+  const run = (what, success) => () => act({ what, process: process.key, seen: process.seen }, `Process ${about} (${process.child || process.name}) was ${success}.`);
   const kill = () => confirmed("Kill", `Kill process ${about}?`, `${process.child || process.command} is killed, with all of its descendants.`, run("kill", "killed"));
   return [
     process.state === "paused" ? button("Resume", run("resume", "resumed"), { about }) : button("Pause", run("pause", "paused"), { about }),
@@ -25,11 +25,11 @@ function processTable(route, processes, { tree = true } = {}) {
   const { sort, search, state } = route.query;
   const isTree = tree && !sort && !search && !state; // otherwise the branches would lead to the wrong rows
   return localList(route, processes, {
-    key: (row) => row.key,
+    key: (row) => `${row.key} ${row.created}`,
     columns: {
-      Process: (row) => h("span.nowrap", null, h("span.lead", null, isTree && row.lead), row.pid ? link(String(row.pid), ["process", row.key]) : "-"),
+      Process: (row) => h("span.nowrap", null, h("span.lead", null, isTree && row.lead), row.pid ? link(String(row.pid), ["process", row.key]) : h("span.muted", null, " none")),
       Node: nodeLink,
-      Program: (row) => h("span.detail", null, row.command),
+      Program: (row) => h("span.detail", null, row.pid ? link(row.command, ["process", row.key]) : row.command),
       ...(processes.some((row) => row.child) && { Name: (row) => row.child, "#Restarts": (row) => row.child && number(row.restarts) }),
       State: stateBadge,
       "#CPU": (row) => percent(row.share),
@@ -37,20 +37,28 @@ function processTable(route, processes, { tree = true } = {}) {
       Actions: (row) => h("div.actions.nowrap", null, row.pid && processButtons(row)),
     },
     fields: { Process: "pid", Node: "on", Program: "command", Name: "child", Restarts: "restarts", State: "state", CPU: "share", Memory: "memory" },
-    text: (row) => `${row.address} ${row.on} ${row.command} ${row.child ?? ""}`,
+    text: (row) => `${row.address} ${row.short_address} ${row.command} ${row.child ?? ""}`,
     empty: ["No process is running. Start one with ", code("ww cluster run PROGRAM"), "."],
     byState: true,
   });
 }
 
-export async function processes(route) {
-  const state = await request("/state");
-  return [heading([], "Processes", h("span.muted", null, state.summary)), state.problem && h("p.banner.error", null, state.problem), processTable(route, state.processes)];
+/** Return the nodes that the store or another node misses, unless they have just returned. */
+export function lostNodes({ lost = [], problems = [] }, { nodes }) {
+  const all = [...lost, ...problems.filter((problem) => problem.peer)];
+  const isSame = (a, b) => a.peer === b.peer && (a.peer || a.name === b.name);
+  return all.filter((node, at) => all.findIndex((other) => isSame(node, other)) === at && !nodes.some((live) => live.peer === node.peer));
 }
 
-export async function nodes(route, { lost = [] }) {
+export async function processes(route, overview) {
+  const state = await request("/state");
+  const missing = [state.problem, ...lostNodes(overview, state).map((node) => `${node.name}: unreachable`)].filter(Boolean).join("; ");
+  return [heading([], "Processes", h("span.muted", null, state.summary)), missing && h("p.banner.error", null, `Processes may be missing. ${missing}`), h("div", { "data-key": "list" }, processTable(route, state.processes))];
+}
+
+export async function nodes(route, overview) {
   const [state, { gateways }] = await Promise.all([request("/state"), request("/gateways")]);
-  const gone = lost.map((name) => ({ key: `lost ${name}`, name, meta: [], store: true, why: "unreachable", gone: true }));
+  const gone = lostNodes(overview, state).map(({ peer, name, role }) => ({ key: peer || name, name, meta: [], store: Boolean(role), votes: ["leader", "voter"].includes(role), why: "unreachable", gone: true }));
   return [heading([], "Nodes"), localList(route, [...gone, ...state.nodes], {
     key: (row) => row.key,
     columns: {

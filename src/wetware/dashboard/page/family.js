@@ -28,12 +28,13 @@ const top = (row) => 1 + ROW_HEIGHT * row.at;
 const middle = (row) => top(row) + BOX_HEIGHT / 2;
 
 function box(row, isOwn) {
-  const { key, address: id, name, on } = row.process;
+  const { key, address: id } = row.process;
+  const name = row.process.child || row.process.name;
   // An inner <svg> clips its content, so that a name cannot cover the address of another process.
   return svg("a", { href: address(["process", key]) },
     svg("title", null, `${id} ${name}`),
     svg(isOwn ? "rect.own" : "rect", { x: left(row), y: top(row), width: BOX_WIDTH, height: BOX_HEIGHT, rx: 5 }),
-    svg("svg", { x: left(row) + 8, y: top(row), width: BOX_WIDTH - 16, height: BOX_HEIGHT / 2 }, svg("text.id", { y: 15 }, id, on && svg("tspan.name", null, ` on ${on}`))),
+    svg("svg", { x: left(row) + 8, y: top(row), width: BOX_WIDTH - 16, height: BOX_HEIGHT / 2 }, svg("text.id", { y: 15 }, id)),
     svg("svg", { x: left(row) + 8, y: middle(row), width: BOX_WIDTH - 16, height: BOX_HEIGHT / 2 }, svg("text.name", { y: 13 }, name)));
 }
 

@@ -6,7 +6,9 @@ import { button, code, duration, heading, link, muted, number, offsetOf, owner, 
 
 const KINDS = {
   store: ["bad", "store"],
-  monitor: ["warn", "unknown"],
+  check: ["bad", "check"],
+  lost_node: ["bad", "lost node"],
+  messages: ["bad", "messages"],
   crash_loop: ["bad", "crash loop"],
   unhealthy: ["bad", "unhealthy"],
   unavailable: ["bad", "unavailable"],
@@ -20,15 +22,18 @@ const KINDS = {
 const PEER_ID_PREFIX = "12D3KooW";
 const MAX_PER_KIND = 3; // so that many problems of one kind do not push the others off the screen
 
+const isOfWork = ({ kind }) => !["store", "check", "lost_node", "messages"].includes(kind); // a node pages only those
+
 export function problemList(problems, ...more) {
-  return h("ul.cards", null, problems.map((problem) => {
+  return h("ul.cards", { "data-key": "problems" }, problems.map((problem) => {
     const [tone, label] = KINDS[problem.kind] ?? ["warn", problem.kind];
-    return h("li", { "data-key": `${problem.title} ${problem.target} ${problem.kind === "store" && problem.detail}` },
+    return h("li", { "data-key": `${problem.title} ${problem.target} ${problem.peer ?? (problem.kind === "store" && problem.detail)}` },
       h(`a.card.problem.${tone}`, { href: address(problem.target), "data-kind": problem.kind },
         h(`span.badge.${tone}`, null, label),
         h("span.title", null, problem.title, owner(problem)),
         h("span.muted", null, time(problem.since)),
-        h("span.detail", null, withCode(problem.detail))));
+        h("span.detail", null, withCode(problem.detail))),
+      problem.peer && h("div.actions", null, button("Dismiss", () => act({ what: "dismiss", peer: problem.peer }, `Dismissed the node ${problem.name}.`), { about: problem.name })));
   }), more);
 }
 
@@ -43,17 +48,23 @@ function requester({ by }, linked) {
 
 /** The form that answers one request. Only an approval takes a reason; other requests take a text instead of yes or no. */
 export function requestCard(request, linked) {
-  const answer = (value) => (event) => {
-    const text = event.target.form.elements.text.value.trim();
-    if (value === undefined && !text) return event.target.form.elements.text.focus();
-    act({ what: "answer", question: request.key, ...(value === undefined ? { answer: text } : { answer: value, reason: text }) }, "The answer was sent.");
+  const send = (form, value) => {
+    const text = form.elements.text.value.trim();
+    if (value === undefined && !text) return form.elements.text.focus();
+    const [fields, said] = value === undefined ? [{ answer: text }, `“${text}”`] : [{ answer: value, reason: text }, value ? "Yes" : "No"];
+    act({ what: "answer", question: request.key, ...fields }, `The answer was sent: ${said} to “${request.asks}”`);
+  };
+  const answer = (value) => (event) => send(event.target.form, value);
+  const onsubmit = (event) => {
+    event.preventDefault();
+    if (!request.approval) send(event.target); // Enter in a reason must not decide
   };
   const about = `to: ${request.asks}`;
   const hint = request.approval ? "Reason (optional)" : "Or reply with a text";
   return h("li.card.warn", { "data-key": request.key },
     h("div.request", { tabindex: 0 }, request.asks),
     h("div.muted", null, "From ", requester(request, linked), ` · open for ${duration(Math.max(request.seconds, 1))}`),
-    h("form.actions", { onsubmit: (event) => event.preventDefault() },
+    h("form.actions", { onsubmit },
       h("input", { name: "text", placeholder: hint, "aria-label": hint, autocomplete: "off", maxlength: 2000 }),
       !request.approval && button("Reply", answer(undefined), { about }),
       button("Yes", answer(true), { about }),
@@ -62,16 +73,16 @@ export function requestCard(request, linked) {
 
 function leashSection({ leashes }) {
   if (!leashes.length) return null;
-  const revoke = (leash) => () => act({ what: "take back", leash }, "Revoked.");
+  const revoke = (leash, about) => () => act({ what: "take back", leash }, `Revoked. That ends the access to ${about}.`);
   return section("Leashed capabilities",
     table(leashes, (row) => row.key, {
       Capability: (row) => row.name,
       "Granted to": (row) => row.by,
       "Last calls": (row) => h("div.log", null, h("pre", { tabindex: 0 }, row.calls.join("\n") || "none yet")),
       "#Calls": (row) => number(row.count),
-      Actions: (row) => button(row.revoked ? "Revoked" : "Revoke", revoke(row.key), { about: `${row.name} from ${row.by}`, disabled: row.revoked }),
+      Actions: (row) => button(row.revoked ? "Revoked" : "Revoke", revoke(row.key, `${row.name} of ${row.by}`), { about: `${row.name} from ${row.by}`, disabled: row.revoked }),
     }),
-    h("p", null, button("Revoke all", revoke(""), { danger: true, id: "take-back", disabled: leashes.every((row) => row.revoked) })));
+    h("p", null, button("Revoke all", revoke("", "all leashed capabilities"), { danger: true, id: "take-back", disabled: leashes.every((row) => row.revoked) })));
 }
 
 function tiles({ totals, nodes }) {
@@ -95,25 +106,24 @@ export function attention({ problems = [], counts = {}, questions }) {
   return { shown, total };
 }
 
-const unreachableSources = ({ silent }) => silent.map((text) => muted(`Some approval requests may be missing: ${text}`));
-
 export function overview(route, state) {
   const { shown, total } = attention(state);
   const seen = {};
-  const first = shown.filter(({ kind }) => kind === "store" || (seen[kind] = (seen[kind] ?? 0) + 1) <= MAX_PER_KIND);
-  const { questions } = state;
+  const first = shown.filter(({ kind }) => !isOfWork({ kind }) || (seen[kind] = (seen[kind] ?? 0) + 1) <= MAX_PER_KIND);
+  const { questions, notes = [] } = state;
+  const gaps = [state.unchecked, state.counting && "The node is still counting failed jobs and functions."].filter(Boolean);
+  const calm = gaps.length || state.silent.length ? "Not everything is checked" : "Nothing needs attention";
   return [
-    heading([], total || questions.length ? "Needs attention" : "Nothing needs attention"),
+    heading([], total || questions.length ? "Needs attention" : calm),
     state.mode === "local" && muted("No node runs here. Start one with ", code("ww start"), ", then restart ", code("ww ui"), " to see the cluster."),
-    state.totals === null && !state.counts.monitor && muted("Jobs, services and functions are not checked: this account lacks the grant ", code("jobs"), "."),
-    total > 0 && problemList(first),
+    problemList(first),
     total > first.length && h("p", null, link(`${number(total - first.length)} more`, ["problems"])),
     questions.length > 0 && section("Waiting for your approval",
       h("ul.cards", null, questions.slice(0, MAX_PER_KIND).map((request) => requestCard(request, state.mode === "cluster"))),
       questions.length > MAX_PER_KIND && h("p", null, link(`All ${number(questions.length)} requests`, ["approvals"]))),
-    unreachableSources(state),
     state.mode === "cluster" && section("Cluster", tiles(state)),
     leashSection(state),
+    gaps.length + notes.length > 0 && section("Notes", [...gaps, ...notes].map((text) => muted(withCode(text)))),
   ];
 }
 
@@ -126,9 +136,8 @@ export function approvals(route, state) {
   const others = attention(state).shown.filter((problem) => problem.kind === "approval");
   return [
     heading([], "Approvals"),
-    unreachableSources(state),
-    !state.questions.length && muted("No request is waiting for you."),
     paged(route, state.questions, (rows) => h("ul.cards", { "data-key": "requests" }, rows.map((request) => requestCard(request, state.mode === "cluster")))),
+    !state.questions.length && muted(state.silent.length ? "It is unknown whether requests are waiting for you." : "No request is waiting for you."),
     others.length > 0 && section("Waiting for other people", problemList(others)),
   ];
 }

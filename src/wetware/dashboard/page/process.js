@@ -2,10 +2,10 @@
 
 import { request } from "./api.js";
 import { usageCharts } from "./charts.js";
-import { nodeLink, processButtons, stateBadge } from "./cluster.js";
+import { lostNodes, nodeLink, processButtons, stateBadge } from "./cluster.js";
 import { h } from "./dom.js";
 import { familyDrawing } from "./family.js";
-import { accountName, badge, duration, facts, heading, link, muted, number, percent, section, size, table } from "./widgets.js";
+import { accountName, badge, duration, facts, heading, link, muted, number, outputLog, percent, section, size, table } from "./widgets.js";
 
 const NEAR_LIMIT = 0.9;
 const lines = (texts) => texts.map((text) => h("div", null, text));
@@ -17,9 +17,9 @@ function workLink({ account, belongs_to: work }) {
 }
 
 /** List relatives by their addresses. A name only stands beside one, because a program can choose any name. */
-function relatives(list, shortAddress) {
+function relatives(list, shortAddress, childNames) {
   return list.length > 0 && list.map(({ process, name, note }) =>
-    h("div", null, process ? link(shortAddress(process), ["process", process]) : note, name && [" ", h("bdi.muted", null, name)]));
+    h("div", null, process ? link(shortAddress(process), ["process", process]) : note, name && [" ", h("bdi.muted", null, childNames.get(process) || name)]));
 }
 
 function grantTable(grants) {
@@ -49,16 +49,17 @@ function limitTable(limits) {
 
 function descriptionSections(view, state) {
   const { handles, calls } = view;
-  const shortNames = new Map(state.nodes.map((node) => [node.peer, node.short]));
+  const shortNames = new Map(state.nodes.map((node) => [node.peer, node.name]));
+  const childNames = new Map(state.processes.map((row) => [row.key, row.child]));
   const shortAddress = (key) => key.replace(/@(.*)/, (_, peer) => `@${shortNames.get(peer) ?? peer}`);
   const hasFamily = view.parent || view.children.length > 0 || view.links.length > 0;
   const none = h("span.muted", null, "none");
   return [
     section("Relatives", hasFamily && familyDrawing(view, state.processes, shortAddress), facts({
-      Parent: relatives(view.parent ? [view.parent] : [], shortAddress) || none.cloneNode(true),
-      Children: relatives(view.children, shortAddress) || none.cloneNode(true),
-      Links: relatives(view.links, shortAddress) || none.cloneNode(true),
-      Monitors: relatives(view.monitors, shortAddress) || none,
+      Parent: relatives(view.parent ? [view.parent] : [], shortAddress, childNames) || none.cloneNode(true),
+      Children: relatives(view.children, shortAddress, childNames) || none.cloneNode(true),
+      Links: relatives(view.links, shortAddress, childNames) || none.cloneNode(true),
+      Monitors: relatives(view.monitors, shortAddress, childNames) || none,
     })),
     section("Grants", grantTable(view.grants)),
     section("Handles and calls", facts({
@@ -79,21 +80,29 @@ function stackSection(route, stack) {
   return section("Stack", h("pre", { tabindex: 0 }, showsAll ? stack.unfolded : stack.text), stack.text !== stack.unfolded && h("p", null, toggle));
 }
 
-export async function process(route) {
+export async function process(route, overview) {
   const [, key] = route.path;
+  const [pid, peer] = key.split("@");
   const read = (what) => request(`/${what}?${encodeURIComponent(key)}`).catch((error) => ({ error }));
   const [state, view, output, stack] = await Promise.all([request("/state"), read("description"), read("output"), read("stack")]);
   const found = state.processes.find((row) => row.key === key);
-  const title = found ? [found.address, " ", h("bdi.muted", null, found.name)] : key.split("@")[0];
+  const node = state.nodes.find((row) => row.peer === peer);
+  const on = (node ?? lostNodes(overview, state).find((row) => row.peer === peer))?.name ?? peer;
+  const parents = [link("Processes", ["processes"])];
+  if (!found && (!node || node.why)) {
+    return [heading(parents, `${pid}@${on}`, badge("unreachable")), h("p.banner.error", null, `The node ${on} is unreachable, so it is unknown whether this process runs.`)];
+  }
+  const shown = found ?? (await read("ended"));
   return [
-    heading([link("Processes", ["processes"])], title, stateBadge(found ?? { state: "not running" }), found && processButtons(found)),
+    heading(parents, [`${pid}@${on} `, h("bdi.muted", null, shown.child || shown.name)], stateBadge(found ?? { state: "not running" }), found && processButtons(found)),
+    !found && facts({ Node: nodeLink({ on, key }), Name: shown.child, Program: shown.command && h("span.detail", null, shown.command), Exit: shown.reason }),
     found && facts({
       Account: await accountName({ process: key }), Node: nodeLink(found), Name: found.child, Program: h("span.detail", null, found.command),
       Isolation: view.isolation, "Belongs to": workLink(view),
     }),
     found && usageCharts(state.time, found),
     view.error ? section("Description", muted(view.error.message)) : descriptionSections(view, state),
-    section("Output", output.text ? h("div.log", null, h("pre", { tabindex: 0 }, output.text)) : muted(output.error?.message ?? "No output yet.")),
+    section("Output", outputLog(output)),
     stackSection(route, stack),
   ];
 }

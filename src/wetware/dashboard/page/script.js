@@ -1,11 +1,13 @@
 // Routes addresses to views, and refreshes the current view. A view is a function of the route and the overview.
 
-import { actorClass, classes } from "./actors.js";
-import { address, currentRoute, request, showBanner, takeToken, useResponses } from "./api.js";
+import { actorClass, actorKey, classes } from "./actors.js";
+import { address, currentRoute, rememberQuery, request, showBanner, takeToken, useResponses } from "./api.js";
 import { resetCharts } from "./charts.js";
+import { withChecks } from "./checks.js";
 import * as cluster from "./cluster.js";
 import { h, patch } from "./dom.js";
 import { approvals, attention, overview, problems } from "./overview.js";
+import { rememberButtons } from "./pointer.js";
 import { process } from "./process.js";
 import * as work from "./work.js";
 
@@ -20,7 +22,7 @@ const TABS = [
   ["Jobs", { queues: work.queues, queue: work.queue, job: work.job }],
   ["Services", { services: work.services, service: work.service }],
   ["Functions", { functions: work.functions, function: work.durableFunction }],
-  ["Actors", { actors: classes, actor: actorClass }],
+  ["Actors", { actors: classes, actor: actorClass, key: actorKey }],
   ["Schedules", { schedules: work.schedules, schedule: work.schedule }],
   ["Sandboxes", { sandboxes: work.sandboxes, sandbox: work.sandbox }],
   ["Nodes", { nodes: cluster.nodes, node: cluster.node }],
@@ -36,7 +38,16 @@ let shownAddress;
 let shownResponses; // those from which the view was built
 let shownAt; // when the content of the view was read; undefined if there is none
 
-const show = (id, content) => patch(document.getElementById(id), [...h("div", null, content).childNodes]);
+let entry; // identifies the current entry of the history
+let wantedScroll; // where the view is scrolled to, once it is shown
+const scrollByEntry = new Map();
+
+function show(id, content, isRefresh = false) {
+  const [parent, focused] = [document.getElementById(id), document.activeElement];
+  if (id === "view") rememberButtons(isRefresh ? parent : null);
+  patch(parent, [...h("div", null, content).childNodes], isRefresh);
+  if (focused?.isConnected && focused !== document.activeElement) focused.focus({ preventScroll: true }); // its row has moved
+}
 
 function showNavigation(tabs, name, state) {
   const counts = { Overview: attention(state).total, Approvals: state.questions.length };
@@ -46,9 +57,10 @@ function showNavigation(tabs, name, state) {
   document.title = total ? `(${total}) wetware` : "wetware";
 }
 
-/** Show why the view is out of date, and how old it is. With an empty message, mark it as current. */
-function showStale(message) {
-  showBanner("problem", message && shownAt ? `${message} (The data below is from ${shownAt.toLocaleTimeString()}.)` : message);
+/** Show why the view is out of date, and how old it is. Without a message, it is current, but can have a `warning`. */
+function showStale(message, warning = "") {
+  if ((message || warning) && document.getElementById("problem").hidden) showBanner("notice", ""); // or an old success would reassure
+  showBanner("problem", message && shownAt ? `${message} (The page's data is from ${shownAt.toLocaleTimeString()}.)` : message || warning);
   document.getElementById("view").classList.toggle("stale", Boolean(message));
 }
 
@@ -71,10 +83,11 @@ async function render(responses) {
     after(LOADING_MILLISECONDS, () => hash !== shownAddress && showLoading()),
     after(UNRESPONSIVE_MILLISECONDS, () => showStale("The cluster is not responding.")),
   ];
-  let content, failure;
+  let content, failure, warning;
   try {
-    const state = { questions: [], leashes: [], silent: [], ...(await request("/overview")) };
+    const state = withChecks({ questions: [], leashes: [], silent: [], ...(await request("/overview")) });
     if (number !== latest) return;
+    warning = state.outage ? `Work is shown as it was last known: ${state.outage}.` : state.silent.map((text) => `Approval requests may be missing: ${text}`).join(" ");
     const route = currentRoute();
     const tabs = TABS_BY_MODE[state.mode];
     const name = route.path[0] || Object.keys(tabs[0][1])[0];
@@ -89,11 +102,14 @@ async function render(responses) {
   if (number !== latest) return;
   // After a failure, the last content stays, dimmed, unless it belongs to another address.
   if (!failure || hash !== shownAddress) {
-    show("view", content);
+    show("view", content, hash === shownAddress);
+    if (wantedScroll) scrollTo(0, wantedScroll);
+    wantedScroll = undefined;
+    rememberQuery(hash);
     if (failure || responses !== shownResponses) shownAt = failure ? undefined : new Date();
     shownResponses = responses;
   }
-  showStale(failure?.message ?? "");
+  showStale(failure?.message ?? "", warning);
   shownAddress = hash;
   if (!document.hidden) timer = setTimeout(refresh, REFRESH_MILLISECONDS);
   else timer = setTimeout(refresh, 5 * REFRESH_MILLISECONDS); // the count in the title stays current
@@ -104,6 +120,11 @@ const pageOf = (hash) => new URLSearchParams(hash.split("?")[1]).get("page");
 function navigate() {
   takeToken(); // a new address from a restarted `ww ui` differs only in the fragment, so the page is not reloaded
   showBanner("notice", "");
+  document.getElementById("ask").close(); // it belongs to the view that opened it
+  scrollByEntry.set(entry, scrollY);
+  entry = history.state?.entry ?? Math.random();
+  history.replaceState({ entry }, "");
+  wantedScroll = scrollByEntry.get(entry);
   const [before, now] = [shownAddress, location.hash].map((hash) => hash?.split("?")[0]);
   const isCurrent = shownAt && !document.getElementById("view").classList.contains("stale");
   if (before === now && location.hash !== shownAddress && isCurrent) { // only the order, a filter or the page has changed
@@ -118,5 +139,8 @@ function navigate() {
 
 addEventListener("hashchange", navigate);
 addEventListener("refresh", refresh);
+addEventListener("acted", refresh);
+document.getElementById("notice").onclick = () => showBanner("notice", "");
+history.scrollRestoration = "manual";
 document.addEventListener("visibilitychange", refresh);
 navigate();

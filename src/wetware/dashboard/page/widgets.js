@@ -1,6 +1,6 @@
 // Formatting, and the elements that several views share.
 
-import { address, get } from "./api.js";
+import { address, asLastShown, get } from "./api.js";
 import { h } from "./dom.js";
 
 export const PAGE_SIZE = 25; // as in work/monitor/reports.py
@@ -13,7 +13,7 @@ const TONES = {
 
 export const number = (value) => value.toLocaleString("en");
 export const plural = (count, noun) => `${number(count)} ${noun}${count === 1 ? "" : "s"}`;
-export const percent = (share) => `${(share * 100).toFixed(share < 0.1 ? 1 : 0)} %`;
+export const percent = (share) => share !== null && `${(share * 100).toFixed(share < 0.1 ? 1 : 0)} %`;
 
 export function size(bytes) {
   const power = Math.min(Math.floor(Math.log2(bytes || 1) / 10), 3);
@@ -58,12 +58,13 @@ export function badge(state, text = stateLabel(state)) {
 
 export function button(label, action, { danger = false, about = "", ...attributes } = {}) {
   // The second click of a double click would repeat the action, or hit the row that has moved into its place.
-  const onclick = (event) => void (event.detail < 2 && action(event));
+  const onclick = (event) => void (event.detail < 2 && !event.target.closest("[data-gone]") && action(event));
   return h(danger ? "button.danger" : "button", { type: "button", onclick, "aria-label": about && `${label} ${about}` || null, ...attributes }, label);
 }
 
 /** The title of a view, after links to its parents, and before its badges and buttons. */
 export function heading(parents, title, status, ...buttons) {
+  for (const parent of parents) parent.setAttribute("href", asLastShown(parent.getAttribute("href")));
   return h("div.heading", null,
     h("h1", null, parents.map((parent) => [parent, h("span.muted", null, " / ")]), title),
     status,
@@ -74,6 +75,15 @@ export const section = (title, ...content) => h("section", { "data-key": title }
 
 /** A section with preformatted text, or nothing if the text is empty. */
 export const textSection = (title, text, tone = "plain") => text && section(title, h(`pre.${tone}`, { tabindex: 0 }, text));
+
+/** The output of a process, as `/output` returns it, or the `error` of that request. */
+export function outputLog({ parts = [], skipped, error }) {
+  if (!parts.length) return muted(error?.message ?? "No output yet.");
+  return [
+    skipped > 0 && muted(`The first ${size(skipped)} of the output are not shown.`),
+    h("div.log", { tabindex: 0, "data-key": "log" }, h("div.streams", null, parts.map(({ stderr, text }) => h(stderr ? "pre.stderr" : "pre", null, text)))),
+  ];
+}
 
 /** A list of labelled values. Empty values are skipped. */
 export function facts(entries) {
@@ -140,8 +150,8 @@ function sortedBy(rows, sort, fields) {
  */
 export function localList(route, rows, { key, columns, fields, text, empty, byState = false }) {
   const { state, search = "", sort = "" } = route.query;
-  const wanted = search.toLowerCase();
-  const found = rows.filter((row) => !wanted || text(row).toLowerCase().includes(wanted));
+  const words = search.toLowerCase().split(/\s+/);
+  const found = rows.filter((row) => !search || words.every((word) => text(row).toLowerCase().includes(word)));
   const counts = new Map(byState && state ? [[state, 0]] : []);
   if (byState) for (const row of found) counts.set(row.state, (counts.get(row.state) ?? 0) + 1);
   const matches = sortedBy(found.filter((row) => !byState || !state || row.state === state), sort, fields);
@@ -152,15 +162,17 @@ export function localList(route, rows, { key, columns, fields, text, empty, bySt
 }
 
 /** Links that filter by state, if `counts` is given, and a search field. Both are part of the address. */
-export function filters(route, counts) {
+export function filters(route, counts, hint = "Search by name") {
   const { state = "", search = "", sort } = route.query;
   const all = counts ? [["", Object.values(counts).reduce((sum, count) => sum + count)], ...Object.entries(counts)] : [];
+  const find = (text) => void (location.hash = address(route.path, { state, sort, search: text.trim() }));
   const onsubmit = (event) => {
     event.preventDefault();
-    location.hash = address(route.path, { state, sort, search: event.target.elements.search.value });
+    find(event.target.elements.search.value);
   };
+  const oninput = ({ target }) => void (search && !target.value && find("")); // as after Escape
   return h("div.filters", { "data-key": "filters" },
     all.map(([name, count]) => h("a.chip", { href: address(route.path, { state: name, search, sort }), "aria-current": name === state && "true" }, `${stateLabel(name) || "all"} ${number(count)}`)),
-    h("form", { onsubmit, role: "search", "data-key": address(route.path, { search }) },
-      h("input", { type: "search", name: "search", value: search, placeholder: "Search by name (Enter)", "aria-label": "Search by name" })));
+    h("form", { onsubmit, role: "search", "data-key": address(route.path) },
+      h("input", { type: "search", name: "search", value: search, oninput, placeholder: `${hint} (Enter)`, "aria-label": hint })));
 }

@@ -4,7 +4,7 @@ import { act, address, confirmed, get, request } from "./api.js";
 import { h } from "./dom.js";
 import { requestCard } from "./overview.js";
 import {
-  PAGE_SIZE, accountName, badge, button, code, duration, facts, filters, heading, link, muted, number, offsetOf, owner, pager, plural, section, size, table, textSection, time, withCode,
+  PAGE_SIZE, accountName, badge, button, code, duration, facts, filters, heading, link, muted, number, offsetOf, outputLog, owner, pager, plural, section, size, table, textSection, time, withCode,
 } from "./widgets.js";
 
 const MAX_REPLICA_LOGS = 5;
@@ -126,17 +126,20 @@ export async function queue(route) {
     const { rows, total } = await get("/list", { kind: "queues", account, search: name });
     if (total === rows.length && !rows.some((row) => row.name === name)) return [heading([link("Queues", ["queues"])], name), muted("There is no such queue.")];
   }
-  const count = plural(counts.failed, "job");
-  const retry = () => act({ what: "retry all", kind: "job", account, queue: name }, "The jobs were added again.");
-  const ask = () => confirmed("Retry", `Retry ${count} in ${name}?`, "All failed jobs of the queue run again. Cancelled jobs do not.", retry);
-  return [heading([link("Queues", ["queues"])], name, pausedBadge(paused), typeof paused === "boolean" && pauseOrResume("queue", { account, name }, paused), counts.failed > 0 && button("Retry all failed", ask)),
+  const { search } = route.query;
+  const count = search ? (await get("/list", { kind: "jobs", account, name, search, state: "failed" })).total : counts.failed;
+  const jobs = plural(count, "job");
+  const retry = () => act({ what: "retry all", kind: "job", account, queue: name, search, count }, `Added the failed jobs of ${name} again${search ? ` that match “${search}”` : ""}.`);
+  const which = search ? `The failed jobs that match “${search}”` : "All failed jobs of the queue";
+  const ask = () => confirmed("Retry", `Retry ${jobs} in ${name}?`, `${which} run again. Cancelled jobs do not.`, retry);
+  return [heading([link("Queues", ["queues"])], name, pausedBadge(paused), typeof paused === "boolean" && pauseOrResume("queue", { account, name }, paused), count > 0 && button(search ? "Retry matching failed" : "Retry all failed", ask)),
     facts({ Account: await accountName({ account }) }), content];
 }
 
 export async function job({ path: [kind, account, queue, name] }) {
-  const subject = { kind, account, queue, name };
-  const view = await get("/detail", subject);
-  const retry = ["failed", "cancelled"].includes(view.state) && button("Retry", () => act({ what: "retry", ...subject }, `Added ${name} again.`));
+  const view = await get("/detail", { kind, account, queue, name });
+  const subject = { kind, account, queue, name, seen: view.seen };
+  const retry = ["failed", "cancelled"].includes(view.state) && button("Retry", () => act({ what: "retry", ...subject }, `Added ${name} again. Its earlier result and attempts are not kept.`));
   return [
     heading([link("Queues", ["queues"]), link(queue, ["queue", account, queue])], name, badge(view.state), retry, cancelOrRemove(subject, view, address(["queue", account, queue]))),
     facts({ Account: await accountName({ account }), ...usage(view), Group: view.group, Due: view.due > Date.now() / 1000 && time(view.due) }),
@@ -178,7 +181,7 @@ export async function service({ path: [kind, account, name] }) {
   const view = await get("/detail", { kind, account, name });
   const [worst] = view.replicas.filter((row) => row.why).sort((a, b) => (a.state === "ready") - (b.state === "ready") || b.ends - a.ends);
   const running = view.replicas.filter((row) => row.process).slice(0, MAX_REPLICA_LOGS);
-  const logs = await Promise.all(running.map((row) => request(`/output?${encodeURIComponent(row.process)}`).catch((error) => ({ text: error.message }))));
+  const logs = await Promise.all(running.map((row) => request(`/output?${encodeURIComponent(row.process)}`).catch((error) => ({ error }))));
   return [
     heading([link("Services", ["services"])], name, [readiness(view), view.replicas.some((row) => row.health) && badge("failing", "unhealthy")]),
     facts({ Account: await accountName({ account }), Health: view.health, Version: String(view.version), "Needs a node where": view.where.join(" and "), "Last update": view.trouble }),
@@ -193,7 +196,7 @@ export async function service({ path: [kind, account, name] }) {
       "Health check": (row) => row.check,
       Replicas: (row) => row.replicas > 0 && `${row.ready} of ${row.replicas} ready`,
     })),
-    running.map((row, at) => section(`Log of replica ${row.number}, version ${row.version}`, logs[at].text ? h("div.log", null, h("pre", { tabindex: 0 }, logs[at].text)) : muted("No output yet."))),
+    running.map((row, at) => section(`Log of replica ${row.number}, version ${row.version}`, outputLog(logs[at]))),
   ];
 }
 
@@ -223,16 +226,19 @@ export async function functions(route) {
 }
 
 /** The form that answers an `expect`. */
-function answerForm(subject, { address }) {
-  const send = ({ target }) => {
-    const input = target.form.elements.text;
-    if (input.value.trim()) act({ what: "answer function", ...subject, address, text: input.value }, "The answer was sent.");
+function answerForm(subject, { address, what }) {
+  const send = ({ elements: { text: input } }) => {
+    if (input.value.trim()) act({ what: "answer function", ...subject, address, text: input.value }, `The answer was sent: “${input.value}” to “${what || address}”`);
     else input.focus();
   };
+  const onsubmit = (event) => {
+    event.preventDefault();
+    send(event.target);
+  };
   const hint = "Answer: JSON, or else text";
-  return h("form.actions", { onsubmit: (event) => event.preventDefault() },
+  return h("form.actions", { onsubmit },
     h("input", { name: "text", placeholder: hint, "aria-label": hint, autocomplete: "off", maxlength: 2000 }),
-    button("Answer", send, { about: address }));
+    button("Answer", ({ target }) => send(target.form), { about: address }));
 }
 
 function historySection({ history = [], earlier_events: earlier }) {
@@ -256,8 +262,8 @@ function retryAndRestart(subject, view) {
 }
 
 export async function durableFunction({ path: [kind, account, name] }, { questions }) {
-  const subject = { kind, account, name };
-  const view = await get("/detail", subject);
+  const view = await get("/detail", { kind, account, name });
+  const subject = { kind, account, name, seen: view.seen };
   const waitCard = (wait) => {
     const own = questions.find((request) => request.key === wait.key);
     if (own) return requestCard(own);

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left, insort
+from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -66,6 +67,10 @@ class Inbox:
     def next_due(self) -> float:
         """The time at which `take` may next have more to offer."""
         return self._timers[0][0] if self._timers else math.inf
+
+    def records_for(self, key: str, limit: int) -> list[str]:
+        """Return the records of a key's messages that are still tried, among the first `limit` of all."""
+        return [each.record for each in islice(self._letters.values(), limit) if each.message.key == key]
 
     def oldest_due(self, now: float) -> float:
         """Return for how many seconds the message that has waited longest has been due."""

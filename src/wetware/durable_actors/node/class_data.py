@@ -58,6 +58,8 @@ def message_fields(message_id: str, message: Message, arguments: bytes) -> Actor
         "has_failed": message.has_failed,
         "is_failing": message.needs_attention and not message.has_failed,
         "arguments": describe_arguments(arguments),
+        "run": message.run,
+        "is_alarm": message.is_delayed,
     }
 
 
@@ -148,10 +150,14 @@ class ClassData:
                         await wait_for_change(keys.head(key), revision)
                 wait_for_change = None
 
-    async def keys(self, after: str, limit: int = MAX_PAGE_ITEMS) -> tuple[list[Actors_Key_Fields], str]:
-        """Return a page of the stored keys, and the `after` of the next one."""
+    async def keys(self, after: str, limit: int = 0, prefix: str = "") -> tuple[list[Actors_Key_Fields], str]:
+        """Return a page of the stored keys with a prefix, and the `after` of the next one."""
         await self._check_exists()
-        items, more = await self._records.page(self._keys.heads, after and self._keys.head(after), limit)
+        items, more = await self._records.page(
+            self._keys.heads + prefix,
+            after and self._keys.head(after),
+            min(limit or MAX_PAGE_ITEMS, MAX_PAGE_ITEMS),
+        )
         listed: list[Actors_Key_Fields] = []
         key = ""
         for record, item in items.items():
@@ -174,7 +180,7 @@ class ClassData:
             await self._check_exists()
         return listed, next(reversed(items)).removeprefix(mail) if more else ""
 
-    async def settle(self, message_id: str, *, retry: bool, is_fresh: bool = False) -> bool:
+    async def settle(self, message_id: str, *, retry: bool, is_fresh: bool = False, run: str = "") -> bool:
         """Retry or delete a message whose method has failed, and return whether there was one."""
         record = self._keys.mail + message_id
         found: Mapping[str, Item] | None = (await self._records.get([record]))[0]
@@ -182,6 +188,8 @@ class ClassData:
             item = found.get(record)
             message = None if item is None else self._own_message(item.value)
             if item is None or message is None or not (message.attempts or message.has_failed):
+                return False
+            if run not in ("", message.run):
                 return False
             restarts = message.restarts + is_fresh
             message = replace(

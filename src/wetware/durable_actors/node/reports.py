@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import time
 from collections import defaultdict
-from itertools import islice
-from typing import TYPE_CHECKING, Final, TypedDict
+from itertools import batched, islice
+from typing import TYPE_CHECKING, Final, NotRequired, TypedDict
 
 from wetware.base.metrics import Metric
 from wetware.durable_actors.core.inbox import Inbox, Letter
@@ -31,6 +31,9 @@ __all__ = ["ActorMetrics", "ClassReport", "class_reports"]
 
 MAX_REPORTED_CLASSES: Final = 1000
 MAX_LISTED_ROWS: Final = 25
+MAX_KEY_MESSAGES: Final = 250
+"""How many messages a key's report lists, and how many failed ones of its class it reads to find them."""
+MAX_SEARCHED_LETTERS: Final = 20_000
 
 
 class ClassReport(TypedDict):
@@ -41,6 +44,7 @@ class ClassReport(TypedDict):
         messages, failed, overdue: the stored messages, those that have failed or keep failing, and for how
             many seconds the oldest has been due. They cover the cluster.
         keys, has_more_keys, failed_messages: the first ones, if the report is for this class alone.
+        key_messages, has_all_key_messages: the messages that were found, if it is for one key.
     """
 
     account: str
@@ -56,6 +60,8 @@ class ClassReport(TypedDict):
     keys: list[Actors_Key_Fields]
     has_more_keys: bool
     failed_messages: list[Actors_Message_Fields]
+    key_messages: NotRequired[list[Actors_Message_Fields]]
+    has_all_key_messages: NotRequired[bool]
 
 
 def _count_processes(host: ClassHost) -> int:
@@ -81,7 +87,9 @@ async def _sampled_inboxes(hosts: Hosts, account: str | None) -> Mapping[tuple[s
     return inboxes
 
 
-async def class_reports(hosts: Hosts, index: WorkIndex, account: str | None, name: str) -> list[ClassReport]:
+async def class_reports(
+    hosts: Hosts, index: WorkIndex, account: str | None, name: str, key: str = ""
+) -> list[ClassReport]:
     """Describe the classes of an account, or of all if it is None. With a `name`, describe one in detail."""
     if (inboxes := _followed_inboxes(hosts)) is None:
         inboxes = await _sampled_inboxes(hosts, account)
@@ -92,7 +100,8 @@ async def class_reports(hosts: Hosts, index: WorkIndex, account: str | None, nam
         if account in (None, each[0])
     ]
     if account and name:
-        await _add_details(reports[0], hosts, inboxes.get((account, name)) or Inbox())
+        inbox = inboxes.get((account, name)) or Inbox()
+        await (_add_key(reports[0], hosts, inbox, key) if key else _add_details(reports[0], hosts, inbox))
     # The limit must not cut off the classes that need attention.
     reports.sort(key=lambda each: (each["is_registered"], -each["failed"], -each["overdue"], each["name"]))
     return reports[:MAX_REPORTED_CLASSES]
@@ -129,6 +138,28 @@ async def _add_details(report: ClassReport, hosts: Hosts, inbox: Inbox) -> None:
         with ignoring_damage():
             fields = message_fields(record.removeprefix(keys.mail), *split(Message, item.value))
             report["failed_messages"].append(fields)
+
+
+async def _add_key(report: ClassReport, hosts: Hosts, inbox: Inbox, key: str) -> None:
+    """The store has no index of messages by key. So read its first page, and those that this node holds."""
+    keys = ClassKeys(report["account"], report["name"])
+    records = hosts.records(keys.account)
+    found, has_more = await records.page(keys.mail)
+    held = [
+        *islice(inbox.failed, MAX_KEY_MESSAGES),
+        *inbox.records_for(key, MAX_SEARCHED_LETTERS)[:MAX_KEY_MESSAGES],
+    ]
+    for batch in batched({*held} - found.keys() if has_more else (), MAX_LISTED_ROWS, strict=False):
+        found |= (await records.get(batch))[0]
+    own: list[tuple[str, Message, bytes]] = []
+    for record, item in found.items():
+        with ignoring_damage():
+            message, arguments = split(Message, item.value)
+            if (message.name, message.key) == (keys.name, key):
+                own.append((record.removeprefix(keys.mail), message, arguments))
+    own.sort(key=lambda each: (not each[1].needs_attention, each[1].due))
+    report["key_messages"] = [message_fields(*each) for each in own[:MAX_KEY_MESSAGES]]
+    report["has_all_key_messages"] = not has_more and len(own) <= MAX_KEY_MESSAGES
 
 
 def _total(parts: Iterable[ClassStats]) -> ClassStats:

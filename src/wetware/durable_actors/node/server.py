@@ -3,7 +3,7 @@
 Invariants:
 
 1. A capability reaches only its account's classes: every record's key starts with that account.
-   Only `report` shows an operator those of others.
+   Only `report` and `of` give an operator those of others.
 2. Each request checks the account's grant, so a changed policy applies at once.
 3. A client's call has no origin. Only this node, or another one, states a claim or a depth.
 
@@ -13,6 +13,7 @@ Tests: `tests/durable_actors/test_durable_grants.py`.
 from __future__ import annotations
 
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from wetware.capnp.rpc.patient import PATIENT_METHODS
@@ -43,19 +44,22 @@ class ActorsServer(wire.Actors_Server):
     Args:
         actors: returns them. It raises if the account has lost its grant, or the node is stopping.
         report: implements `report`, given its arguments; None for a node's own program.
+        of: implements `of`; None for a node's own program, and for the result of `of`.
     """
 
-    __slots__ = ("_actors", "_report")
+    __slots__ = ("_actors", "_of", "_report")
 
     METHODS: ClassVar = {**wire.Actors_Server.METHODS, **PATIENT_METHODS}
 
     def __init__(
         self,
         actors: Callable[[], AccountActors],
-        report: Callable[[str, str], Awaitable[str]] | None = None,
+        report: Callable[[str, str, str], Awaitable[str]] | None = None,
+        of: Callable[[str], AccountActors] | None = None,
     ) -> None:
         self._actors = actors
         self._report = report
+        self._of = of
 
     def granted(
         self,
@@ -117,8 +121,10 @@ class ActorsServer(wire.Actors_Server):
 
         return {"names": await class_names(self._actors().records)}
 
-    async def keys(self, *, name: str, after: str, context: object) -> wire.Actors_KeysResults_Fields:
-        keys, following = await self._data(name).keys(_checked_cursor(after))
+    async def keys(
+        self, *, name: str, after: str, prefix: str, limit: int, context: object
+    ) -> wire.Actors_KeysResults_Fields:
+        keys, following = await self._data(name).keys(_checked_cursor(after), limit, _checked_cursor(prefix))
         return {"keys": keys, "next": following}
 
     async def messages(self, *, name: str, after: str, context: object) -> wire.Actors_MessagesResults_Fields:
@@ -131,9 +137,10 @@ class ActorsServer(wire.Actors_Server):
         name: str,
         id: str,  # noqa: A002 - the schema's name
         retry: bool,
+        run: str,
         context: object,
     ) -> wire.Actors_SettleResults_Fields:
-        return {"found": await self._data(name).settle(_checked_cursor(id), retry=retry)}
+        return {"found": await self._data(name).settle(_checked_cursor(id), retry=retry, run=run)}
 
     async def restart(
         self,
@@ -144,12 +151,21 @@ class ActorsServer(wire.Actors_Server):
     ) -> wire.Actors_RestartResults_Fields:
         return {"found": await self._data(name).settle(_checked_cursor(id), retry=True, is_fresh=True)}
 
-    async def report(self, *, account: str, name: str, context: object) -> wire.Actors_ReportResults_Fields:
+    async def report(
+        self, *, account: str, name: str, key: str, context: object
+    ) -> wire.Actors_ReportResults_Fields:
         from wetware.durable_actors.core.records import checked_class_name
 
-        assert self._report is not None, "a node's own program has no way to call it"
+        if self._report is None:
+            raise LocalError("only the capability of a login has reports")
         self._actors()  # checks the grant
-        return {"json": await self._report(account, name and checked_class_name(name))}
+        return {"json": await self._report(account, name and checked_class_name(name), _checked_cursor(key))}
+
+    async def of(self, *, account: str, context: object) -> wire.Actors_OfResults_Fields:
+        if self._of is None:
+            raise LocalError("only the capability of a login can choose an account")
+        self._of(account)  # checks the grant
+        return {"actors": ActorsServer(partial(self._of, account))}
 
     def _data(self, name: str) -> ClassData:
         from wetware.durable_actors.core.records import checked_class_name

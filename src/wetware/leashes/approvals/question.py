@@ -44,12 +44,17 @@ class Question:
     since: float = 0.0
     approval: bool = False
 
-    def __str__(self) -> str:
-        """Format the request as one line that is safe to print in a terminal."""
+    @property
+    def text(self) -> str:
+        """The request, with line breaks as its only control characters."""
         asked = (
             format_call(self.what, self.arguments, self.named) if self.arguments or self.named else self.what
         )
-        return "".join(c if c.isprintable() else " " for c in asked)
+        return "".join(c if c.isprintable() or c == "\n" else " " for c in asked)
+
+    def __str__(self) -> str:
+        """Format the request as one line that is safe to print in a terminal."""
+        return self.text.replace("\n", " ")
 
 
 def _format_argument(value: object) -> str:

@@ -207,6 +207,13 @@ class Capture:
             content = bytes(self._buffer[-limit:])
             return self._start + len(self._buffer) - len(content), content
 
+    def tail_times(self, limit: int) -> WriteTimes | None:
+        """Return a copy of the times of the last `limit` bytes, if there are any."""
+        if self._times is None:
+            return None
+        with self._lock:
+            return self._times.tail(self._start + len(self._buffer) - limit, limit)
+
     async def peek(self, since: int, limit: int, *, wait: bool) -> tuple[int, bytes, bool]:
         """Return the retained bytes starting at an offset, without consuming them.
 
@@ -347,6 +354,9 @@ class LoggedPipe(PipeOutput):
 
     def tail(self, limit: int) -> tuple[int, bytes]:
         return self._log.tail(limit)
+
+    def tail_times(self, limit: int) -> WriteTimes | None:
+        return self._log.tail_times(limit)
 
     async def peek(self, since: int, limit: int, *, wait: bool) -> tuple[int, bytes, bool]:
         return await self._log.peek(since, limit, wait=wait)

@@ -1,7 +1,7 @@
 """The times at which the lines of a captured stream were written.
 
 `Process.log` returns them like a further part of the stream: a read at `WRITE_TIMES_OFFSET + N` gives the
-entries for the bytes from N on. The record of an exited process has no content there.
+entries for the bytes from N on.
 """
 
 from __future__ import annotations
@@ -49,6 +49,16 @@ class WriteTimes:
         first = max(bisect_right(self._offsets, since) - 1, 0)
         part = slice(first, first + max_bytes // _ENTRY.size)
         return b"".join(map(_ENTRY.pack, self._offsets[part], self._times[part]))
+
+    def tail(self, since: int, capacity: int) -> WriteTimes:
+        """Return the times of the bytes from the offset `since` on, for a smaller capacity."""
+        kept = WriteTimes(capacity)
+        first = max(bisect_right(self._offsets, since) - 1, 0)
+        last = max(first + 1, len(self._offsets) - kept._max_entries + 1)
+        for part in slice(first, first + 1), slice(last, None):
+            kept._offsets += self._offsets[part]
+            kept._times += self._times[part]
+        return kept
 
     def extend(self, encoded: bytes) -> int:
         """Append the result of `encode`. Return the offset of the last entry, or 0 if there is none."""

@@ -573,7 +573,10 @@ def _function_entry(
         group.waits[place.key] = to_people
         if function.warnings:
             group.warnings[place.key] = [str(each) for each in function.warnings]
-    awaited = [f"{wait.to}: {wait.what}" if wait.to else f"an answer to {wait.address}" for wait in waits[:3]]
+    awaited = [
+        f"{wait.to}: {wait.what}" if wait.to else wait.what or f"an answer to {wait.address}"
+        for wait in waits[:3]
+    ]
     detail = "; ".join([*awaited, *map(str, function.lines[:1])])[:MAX_DETAIL_LENGTH]
     if function.holder:
         return Entry("running", version, function.turn, detail=detail, holder=function.holder)

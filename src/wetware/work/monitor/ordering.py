@@ -10,9 +10,14 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
-__all__ = ["first_in_order"]
+__all__ = ["first_in_order", "has_words"]
 
 T = TypeVar("T")
+
+
+def has_words(text: str, search: str) -> bool:
+    """Return whether a text contains every word of a search, in any order and any case."""
+    return all(map(text.casefold().__contains__, search.casefold().split()))
 
 
 def first_in_order(

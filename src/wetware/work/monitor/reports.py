@@ -11,7 +11,7 @@ from wetware.errors import LocalError
 from wetware.work.core.functions import FUNCTION_PREFIX
 from wetware.work.core.records import JOB_PREFIX
 from wetware.work.monitor.index import FUNCTION_STATES, JOB_STATES, MAX_LISTED_RESULTS, OUTCOMES, schedule_of
-from wetware.work.monitor.ordering import first_in_order
+from wetware.work.monitor.ordering import first_in_order, has_words
 from wetware.work.monitor.problems import PROBLEM_KINDS, find_problems, service_problems, waiting_reason
 
 if TYPE_CHECKING:
@@ -148,7 +148,7 @@ def list_page(index: WorkIndex, query: Query, now: float) -> Row:
 
     Raises `LocalError` for an unknown kind.
     """
-    search = query.search.casefold()
+    search = query.search
 
     def page(matches: Sequence[Any], row: Callable[[Any], Row]) -> Row:
         columns = _sort_columns(index, now).get(query.kind, {})
@@ -163,7 +163,7 @@ def list_page(index: WorkIndex, query: Query, now: float) -> Row:
     groups = sorted(index.groups(query.account), key=lambda group: (group.name, group.account))
     match query.kind:
         case "queues":
-            queues = [group for group in groups if group.is_queue and search in group.name.casefold()]
+            queues = [group for group in groups if group.is_queue and has_words(group.name, search)]
             counting = any(group.jobs.is_counting for group in queues)
             return page(queues, lambda group: _queue_row(group, now)) | {"counting": counting}
         case "unexpiring":
@@ -175,7 +175,7 @@ def list_page(index: WorkIndex, query: Query, now: float) -> Row:
             kept.sort(key=lambda group: (not group.jobs.is_counting, -group.unexpiring_results))
             return page(kept, _unexpiring_row)
         case "services" | "classes":
-            services = [group for group in groups if group.service and search in group.name.casefold()]
+            services = [group for group in groups if group.service and has_words(group.name, search)]
             services = [group for group in services if query.kind == "services" or group.is_actor_class]
             return page(services, lambda group: _service_row(index, group, now))
         case "shared":
@@ -185,7 +185,7 @@ def list_page(index: WorkIndex, query: Query, now: float) -> Row:
             return page(shared, lambda group: {"account": group.account, "name": group.name})
         case "schedules":
             keys = [(group, key) for group in groups for key in sorted(group.schedules)]
-            return page([each for each in keys if search in each[1].casefold()], _schedule_row)
+            return page([each for each in keys if has_words(each[1], search)], _schedule_row)
         case "jobs" | "runs":
             tables = [(group, group.jobs) for group in groups if group.name == query.name]
             paused = next((group.paused for group, _ in tables if group.has_program), None)
@@ -229,13 +229,13 @@ _TASK_COLUMNS: Final[Mapping[str, Callable[[tuple[WorkGroup, Table, str]], str |
 
 def _sorted_task_page(index: WorkIndex, tables: Sequence[tuple[WorkGroup, Table]], query: Query) -> Row:
     """Return `rows` and `total`. As with a search, the cost grows with the number of jobs."""
-    search = query.search.casefold()
+    search = query.search
     states = {*query.state.split()}
     matches = [
         (group, table, key)
         for group, table in tables
         for key, entry in table.entries.items()
-        if (not states or entry.state in states) and search in key.casefold()
+        if (not states or entry.state in states) and has_words(key, search)
     ]
     shown = first_in_order(matches, query.offset + PAGE_SIZE, query.sort, _TASK_COLUMNS)[query.offset :]
     return {"rows": [_task_row(index, *each) for each in shown], "total": len(matches)}
@@ -249,12 +249,12 @@ def _task_page(
     if query.sort and query.kind != "runs":
         return _sorted_task_page(index, tables, query) | summary
     rows: list[Row] = []
-    total, search = 0, query.search.casefold()
+    total, search = 0, query.search
     for group, table in tables:
         start = max(query.offset - total, 0)
         stop = start + PAGE_SIZE - len(rows)
         if search:  # its cost grows with the number of jobs
-            matches = [key for key in table.keys(query.state) if search in key.casefold()]
+            matches = [key for key in table.keys(query.state) if has_words(key, search)]
             if query.kind == "runs":
                 matches = [key for key in matches if schedule_of(key) == query.search]
             keys, count = matches[start:stop], len(matches)

@@ -30,6 +30,8 @@ class Line(NamedTuple):
 
     time_ns: int
     text: str
+    stderr: bool = False
+    content: bytes = b""
 
 
 def merge_by_time(*sources: Iterable[Line]) -> list[Line]:
@@ -95,7 +97,7 @@ class OutputReader:
         return [
             (
                 range(start + found.start(), start + found.end()),
-                Line(times.at(start + found.start()), found[0].decode(errors="replace")),
+                Line(times.at(start + found.start()), found[0].decode(errors="replace"), stderr, found[0]),
             )
             for found in re.finditer(rb"[^\n]*\n|[^\n]+", content)
         ]
@@ -111,7 +113,12 @@ class OutputReader:
 
 
 async def last_output(process: _ProcessWithLog, max_bytes: int) -> str:
-    """Return the lines in the last `max_bytes` of each stream; empty if the node has captured none."""
+    """Return the lines in the last `max_bytes` of each stream; empty if the node has captured none.
+
+    If that is not all, the first line says so.
+    """
     with contextlib.suppress(WetwareError):
-        return text_of(await OutputReader(process, max_bytes, whole_lines=True).read(final=True))
+        reader = OutputReader(process, max_bytes, whole_lines=True)
+        text = text_of(await reader.read(final=True))
+        return f"[{reader.skipped} bytes of older output were discarded]\n{text}" if reader.skipped else text
     return ""
