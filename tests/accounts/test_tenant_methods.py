@@ -320,7 +320,7 @@ def probes(bob, ada):
     for receipt in f"Cart/held/{'0' * 32}", f"../{ada.id}/Cart/held/{'0' * 32}", f"../{ada.id}/Cart/class":
         add("Actors.release", BLIND, lambda r=receipt: actors.release(receipts=r))
     add("Actors.of", REFUSED, lambda: actors.of(account=ada.id))
-    add("Actors.of", REFUSED, lambda: actors.of(account=bob.id).actors.keys(name="Cart"))
+    add("Actors.of", REFUSED, lambda: actors.of().actors.keys(name="Cart"))
     add("Actors.report", BLIND, lambda: actors.report(name="Cart", key="a"))
     add("Actors.names", lambda r: not r.names, actors.names)
     for message in ("1", f"../{ada.id}/1"):

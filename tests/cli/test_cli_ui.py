@@ -279,7 +279,8 @@ async def test_cpu_share_covers_the_time_since_the_last_answer_of_its_node(clien
     monkeypatch.setattr("wetware.dashboard.cluster.time", clock)
     monkeypatch.setattr(RemoteNode, "ps", ps)
     for now in 100, 102, 110:  # noqa: B007 - the clock
-        shares.append([each["share"] for each in (await views.state())["processes"]])
+        state = await views.state()
+        shares.append([each["share"] for each in state["processes"]])
     assert shares == [[None], [], [0.125]]
 
 

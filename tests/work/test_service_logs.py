@@ -48,10 +48,8 @@ async def test_lines_keep_their_order_although_the_process_writes_during_reads()
     for size in range(40, 44):  # no line is cut
         note, *lines = (await last_output(process, size)).splitlines()
         assert {*lines} < {*expected.splitlines()}
-        assert (
-            note
-            == f"[{len(expected) - sum(len(line) + 1 for line in lines)} bytes of older output were discarded]"
-        )
+        missing = len(expected) - sum(len(line) + 1 for line in lines)
+        assert note == f"[{missing} bytes of older output were discarded]"
 
 
 async def test_unfinished_line_waits_and_discarded_bytes_are_counted():
@@ -60,10 +58,10 @@ async def test_unfinished_line_waits_and_discarded_bytes_are_counted():
     process.out.write_all(b"caf\xc3")
     assert await reader.read(final=False) == []
     process.out.write_all(b"\xa9\n")
-    assert await reader.read(final=False) == [(1, "café\n")]
+    assert await reader.read(final=False) == [(1, "café\n", False, "café\n".encode())]
     process.out.write_all(b"lost\nthe rest")
     process.out.close()
-    assert (await reader.read(final=False), reader.skipped) == ([(2, "the rest")], 5)
+    assert (await reader.read(final=False), reader.skipped) == ([(2, "the rest", False, b"the rest")], 5)
 
 
 async def test_output_without_times_is_stdout_and_then_stderr():
