@@ -183,7 +183,9 @@ async def test_failed_function_is_counted_in_the_work_summary(page, client):
 @pytest.mark.parametrize(("text", "value"), [('{"total": 12}', {"total": 12}), ("paid", "paid")])
 async def test_durable_function_shows_its_warnings_and_accepts_an_answer(page, client, text, value):
     work, asks = (await client.reached()).work, {"1": ["", "the invoice", 1.0]}
-    await work.put("functions/function/f", Function(due=math.inf, asks=asks, warnings=["typo"]).content())
+    await work.put(
+        "functions/function/f", Function(due=math.inf, turn=1, asks=asks, warnings=["typo"]).content()
+    )
     view, revision = (await ask(page, "/detail?kind=function&name=f"))[1], await work.revision()
     assert view["warnings"] == ["typo"]
     assert (await ask(page, "/list?kind=functions"))[1]["rows"][0]["detail"] == "the invoice"

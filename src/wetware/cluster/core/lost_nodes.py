@@ -1,6 +1,8 @@
 """Remembers the nodes that have gone without stopping, until they return or are dismissed. No I/O.
 
-Tombstones cannot serve for that: they expire, and have no name. Tests: `tests/cluster/test_lost_nodes.py`.
+Tombstones cannot serve for that: they expire, and have no name.
+
+Tests: `tests/cluster/test_remembered_losses.py`.
 """
 
 from __future__ import annotations
