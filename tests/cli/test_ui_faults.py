@@ -11,7 +11,6 @@ import sys
 
 import pytest
 from browser import NEEDS_BROWSER, opened
-from guests_fixtures import PYTHON_GUESTS
 from node_fleet import SLEEP, Fleet
 from waiting import until
 from ww_start import START
@@ -32,12 +31,26 @@ from wetware.spawn.lineage import starting_child
 from wetware.spawn.tree_status import WaitingChild
 from wetware.work.core.functions import Function
 
-pytestmark = [*PYTHON_GUESTS, NEEDS_BROWSER, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = [NEEDS_BROWSER, pytest.mark.slow, pytest.mark.timeout(600)]
 
 WIDE, NARROW = 1100, 390
-TALKER = (
-    "import sys, time\nprint('one', flush=True)\nprint('two', file=sys.stderr)\nprint('three', flush=True)\n"
-)
+TALKER = r"""(module
+  (import "wasi_snapshot_preview1" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))
+  (import "wasi_snapshot_preview1" "poll_oneoff" (func $poll (param i32 i32 i32 i32) (result i32)))
+  (memory (export "memory") 1)
+  (data (i32.const 256) "one\ntwo\nthree\n")
+  (func $say (param $stream i32) (param $start i32) (param $length i32)
+    (i32.store (i32.const 128) (local.get $start))
+    (i32.store (i32.const 132) (local.get $length))
+    (drop (call $write (local.get $stream) (i32.const 128) (i32.const 1) (i32.const 136))))
+  (func (export "_start")
+    (call $say (i32.const 1) (i32.const 256) (i32.const 4))
+    (call $say (i32.const 2) (i32.const 260) (i32.const 4))
+    (call $say (i32.const 1) (i32.const 264) (i32.const 6))
+    (i32.store (i32.const 16) (i32.const 1))
+    (i64.store (i32.const 24) (i64.const 3_600_000_000_000))
+    (drop (call $poll (i32.const 0) (i32.const 64) (i32.const 1) (i32.const 96)))))"""
+"""Writes to stdout, stderr and stdout, and then sleeps."""
 STOP_CLOCK = "performance.now = (now => () => now)(performance.now())"
 """Every later refresh then counts as recent, however slow the machine is."""
 
@@ -66,7 +79,7 @@ def three(tmp_path):
 async def test_killed_and_frozen_nodes_are_named_until_they_return_or_are_dismissed(three, tmp_path):
     anna, boris, chen = three.nodes
     through = ("--peer", anna.address)
-    (program := tmp_path / "talker.py").write_text(TALKER + "time.sleep(600)")
+    (program := tmp_path / "talker.wat").write_text(TALKER)
     started = three.ww(
         "cluster", "run", "--detach", "--peer", boris.address, "--on", "boris", program, code=0
     )
@@ -100,7 +113,7 @@ async def test_killed_and_frozen_nodes_are_named_until_they_return_or_are_dismis
                 await browser.shows("Dismissed the node chen", "Nothing needs attention")
 
                 three.ww("kill", *through, process, code=0)
-                await visit(browser, f"/process/{process}", "not running", "@boris", "talker.py", "three")
+                await visit(browser, f"/process/{process}", "not running", "@boris", "talker.wat", "three")
                 assert await texts(browser, ".streams pre") == ["one\n", "two\n", "three\n"]
         finally:
             ui.kill()
@@ -247,5 +260,5 @@ async def test_lists_keep_their_rows_focus_search_and_position(one, monkeypatch)
 
     monkeypatch.setattr(ClusterHealth, "kv_store_status", without_quorum)
     await browser.shows("Work is shown as it was last known: the store has no quorum")
-    await visit(browser, "/nodes", "2a")
-    assert await texts(browser, "tr[data-key='2a'] td[data-label=Store]") == ["voter"]
+    await visit(browser, "/nodes", "Metadata")
+    await until(lambda: texts(browser, "tr[data-key='2a'] td[data-label=Store]"), ["voter"].__eq__)
