@@ -260,5 +260,5 @@ async def test_lists_keep_their_rows_focus_search_and_position(one, monkeypatch)
 
     monkeypatch.setattr(ClusterHealth, "kv_store_status", without_quorum)
     await browser.shows("Work is shown as it was last known: the store has no quorum")
-    await visit(browser, "/nodes", "Metadata")
+    await visit(browser, "/nodes", "name=anna")
     await until(lambda: texts(browser, "tr[data-key='2a'] td[data-label=Store]"), ["voter"].__eq__)
