@@ -34,7 +34,7 @@ from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.dashboard.cluster import ClusterViews
 from wetware.dashboard.programs import ProgramViews
 from wetware.dashboard.seen import SeenAccess
-from wetware.errors import RemoteError
+from wetware.errors import BrokenError, RemoteError
 from wetware.leashes.approvals.control_sockets import ControlConnections
 from wetware.process.reasons import Exited
 from wetware.schema.host_object_capnp import HostObject
@@ -248,11 +248,12 @@ async def test_retry_of_all_failed_jobs_covers_only_those_that_were_shown(page, 
         await work.put(f"q/done/{key}", pack(Exited(1), None, begun=1))
     await jobs.add(["red cherry"])
     await jobs.cancel("red cherry")
-    rows = (await ask(page, "/list?kind=jobs&name=q&search=PLUM+red+"))[1]["rows"]
-    assert [row["name"] for row in rows] == ["red plum"]
+    shown = (await ask(page, "/list?kind=jobs&name=q&search=PLUM+red+"))[1]
+    assert [row["name"] for row in shown["rows"]] == ["red plum"]
+    await work.put("q/done/red unseen", pack(Exited(1), None, begun=1))
     retry = partial(post, page, what="retry all", kind="job", queue="q", search="red")
-    assert "the page showed 1" in (await retry(count=1))[1]["error"]
-    assert await retry(count=2) == (200, {})
+    assert "needs a node of 0.6.0" in (await retry())[1]["error"]
+    assert await retry(revision=shown["revision"]) == (200, {})
     assert [each.key async for each in jobs.states() if each.state == "waiting"] == ["red apple", "red plum"]
 
 
@@ -262,11 +263,50 @@ async def test_first_page_has_every_problem_of_ww_doctor(page, monkeypatch):
 
     for name in CLUSTER_CHECKS:
         monkeypatch.setitem(CLUSTER_CHECKS, name, failing)
-    shown = [each for path in ("/overview", "/checks") for each in (await ask(page, path))[1]["problems"]]
+    parts = (await ask(page, "/overview"))[1], *(await ask(page, "/checks"))[1].values()
+    shown = [each for part in parts for each in part["problems"]]
     assert sorted(each["title"] for each in shown) == sorted(
         f"The check “{n}” has failed" for n in CLUSTER_CHECKS
     )
     assert {each["detail"] for each in shown} == {"broken: mend it"}
+
+
+async def test_costly_checks_are_not_repeated_after_an_action(page, monkeypatch):
+    async def check(name, _health):
+        ran.append(name)
+        return "ok", "", ""
+
+    ran = []
+    for name in CLUSTER_CHECKS:
+        monkeypatch.setitem(CLUSTER_CHECKS, name, partial(check, name))
+    costly = (await ask(page, "/checks"))[1]["costly"]
+    assert await post(page, what="dismiss", peer="gone") == (200, {})
+    assert (await ask(page, "/checks"))[1]["costly"] == costly
+    counted = "blob store", "node connections", "kept sandboxes", "lost nodes"
+    assert [ran.count(name) for name in counted] == [1, 1, 1, 2]
+
+
+async def test_views_do_not_wait_for_a_store_that_is_down(page, client, monkeypatch):
+    async def read(_health):
+        reads.append("failed")
+        raise BrokenError("no database")
+
+    reads = []
+    await (await client.jobs("q")).add(["a"])
+    monkeypatch.setattr(ClusterHealth, "check_work_is_readable", read)
+    assert ((await ask(page, "/overview"))[1]["totals"]["queues"], reads) == (1, [])
+    assert "no database" in (await ask(page, "/checks"))[1]["cheap"]["outage"]
+
+
+async def test_checks_that_cannot_run_are_gaps(page, monkeypatch):
+    async def refuse(_health):
+        raise RemoteError("refused")
+
+    for method in "work_overview", "lost_nodes":
+        monkeypatch.setattr(ClusterHealth, method, refuse)
+    assert (await ask(page, "/overview"))[1]["gaps"] == ["work: cannot check: refused"]
+    checks = (await ask(page, "/checks"))[1]
+    assert (checks["cheap"]["gaps"], checks["costly"]["gaps"]) == (["lost nodes: cannot check: refused"], [])
 
 
 async def test_cpu_share_covers_the_time_since_the_last_answer_of_its_node(client, node, monkeypatch):
@@ -539,7 +579,8 @@ async def test_only_its_account_and_an_operator_can_see_pause_and_remove_a_sandb
     async with kept_cluster(tmp_path, root='grant = "all"', ada=TENANT, eve=TENANT) as cluster:
         root, ada, eve = [await cluster.login(name) for name in ("root", "ada", "eve")]
         box = await new_sandbox(ada.node.sandboxes, key="order 7")
-        subject, search = {"account": ada.id, "sandbox": box.id}, "/list?kind=sandboxes&search=order"
+        subject = {"account": ada.id, "sandbox": box.id, "created": (await box.info()).created}
+        search = "/list?kind=sandboxes&search=order"
         async with page_of(eve.client) as page:
             assert (await ask(page, search))[1]["rows"] == []
             for what in "pause sandbox", "remove sandbox":
@@ -552,6 +593,10 @@ async def test_only_its_account_and_an_operator_can_see_pause_and_remove_a_sandb
                 assert await post(page, what="pause sandbox", **subject) == (200, {})
             assert (await box.info()).paused
         async with page_of(root.client) as page:
+            earlier = subject | {
+                "created": subject["created"] - 1
+            }  # one with the same key, and so the same id
+            assert "has changed" in (await post(page, what="remove sandbox", **earlier))[1]["error"]
             assert await post(page, what="remove sandbox", **subject) == (200, {})
         assert await ada.node.sandboxes.list() == []
 

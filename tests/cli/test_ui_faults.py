@@ -127,7 +127,7 @@ async def test_killed_and_frozen_nodes_are_named_until_they_return_or_are_dismis
             stderr=subprocess.STDOUT,
             check=True,
         )
-        assert merged.stdout == b"one\nstderr: two\nthree\n"
+        assert merged.stdout == b"one\ntwo\nthree\n"
     apart = three.ww("logs", *through, process, code=0)
     assert (apart.stdout, apart.stderr) == (b"one\nthree\n", b"two\n")
 
@@ -169,6 +169,7 @@ async def test_click_answers_only_the_request_that_was_under_the_pointer(one):
     ids = await until(open_requests, lambda found: len(found) == 4)
     browser = await page(approvals_only=True)
     await browser.shows("tidy up\nnow?", "which colour")
+    assert await browser.run("getComputedStyle(document.querySelector('.request')).maxHeight") == "none"
     await browser.overflow(WIDE)
 
     place = await browser.point_at("button[aria-label^='Yes to: tidy up']")

@@ -28,8 +28,8 @@ def test_node_is_lost_until_it_returns_unless_it_has_stopped(why):
 
 def test_only_a_new_node_with_the_same_name_and_host_replaces_a_lost_one():
     nodes = LostNodes()
-    for peer in "ab":
-        join(nodes, peer, "name=anna")
+    join(nodes, "a", "name=anna")
+    join(nodes, "b", "name=boris")
     leave(nodes, "a")
     join(nodes, "b", "name=anna", "gpu=yes")
     join(nodes, "c", "name=anna", host="other")
@@ -45,3 +45,13 @@ def test_oldest_lost_node_is_forgotten_beyond_the_limit(monkeypatch):
         join(nodes, peer)
         leave(nodes, peer)
     assert [each.peer for each in nodes.list()] == ["b", "c"]
+
+
+@pytest.mark.parametrize(
+    ("name", "host", "lost"), [("anna", "host", 0), ("anna", "other", 1), ("", "host", 1)]
+)
+def test_node_that_returns_before_its_old_id_is_dead_is_not_lost(name, host, lost):
+    join(nodes := LostNodes(), "a", f"name={name}")
+    join(nodes, "b", f"name={name}", host=host)
+    leave(nodes, "a")
+    assert len(nodes.list()) == lost

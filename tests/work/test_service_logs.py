@@ -8,6 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from wetware.cli.logs_command import _print_output
 from wetware.cli.work.service_logs import ReplicaLogs
 from wetware.testing.cluster import LocalCluster
 from wetware.wasm.streams.outputs import Capture
@@ -78,6 +79,35 @@ def test_times_are_bounded_and_exact_for_recent_lines():
         times.add(offset, offset + 1)
     assert len(times.encode(0, 1 << 20)) <= 1 << 11
     assert all(times.at(offset) == offset + 1 for offset in range(5000 - 64, 5000))
+
+
+async def test_thinned_times_keep_the_rough_order_and_the_reader_says_so():
+    process = Process()
+    for number in range(3000):
+        (process.out if number % 2 else process.err).write_all(b"%d\n" % number)
+    reader = OutputReader(process, 1 << 20)
+    assert (len(await reader.read(final=True)), reader.is_approximate) == (3000, False)
+    for stream in process.out, process.err:  # as for an ended process
+        stream._times = stream.tail_times(64 << 10)
+        assert len(stream._times._offsets) <= 512
+    reader = OutputReader(process, 1 << 20)
+    numbers = [int(line.text) for line in await reader.read(final=True)]
+    assert reader.is_approximate
+    assert max(abs(number - place) for place, number in enumerate(numbers)) < 10
+    assert numbers[-500:] == [*range(2500, 3000)]
+
+
+@pytest.mark.parametrize(("is_terminal", "mark"), [(True, b"stderr: "), (False, b"")])
+async def test_ww_logs_marks_stderr_only_on_a_terminal(is_terminal, mark, tmp_path, monkeypatch):
+    process = Process()
+    process.out.write_all(b"one\n")
+    process.err.write_all(b"Traceback\n")
+    with (tmp_path / "both").open("wb") as file, monkeypatch.context() as patch:
+        file.isatty = lambda: is_terminal
+        stream = SimpleNamespace(buffer=file)
+        patch.setattr("wetware.cli.logs_command.sys", SimpleNamespace(stdout=stream, stderr=stream))
+        await _print_output(process, follow=False, raw=True)
+    assert (tmp_path / "both").read_bytes() == b"one\n" + mark + b"Traceback\n"
 
 
 async def test_following_shows_the_output_of_each_exit_once():

@@ -21,10 +21,10 @@ if TYPE_CHECKING:
     from wetware.admin.health import ClusterHealth
     from wetware.durable_actors.node.reports import ClassReport
 
-__all__ = ["CLUSTER_CHECKS", "Itemized", "Outcome", "problem_report", "run_checks"]
+__all__ = ["CLUSTER_CHECKS", "Itemized", "Outcome", "check_work", "problem_report", "run_check", "run_checks"]
 
 Outcome = tuple[Literal["ok", "wrong", "missing"], str, str]
-"""A check's state, what it has found, and the remedy."""
+"""A check's state, what it has found, and the remedy. One that could not run has found "cannot check …"."""
 
 MAX_CLOCK_SKEW_SECONDS: Final = 2.0
 MAX_MESSAGE_DELAY_SECONDS: Final = 600.0
@@ -198,14 +198,15 @@ async def _check_versions(health: ClusterHealth) -> Outcome:
     return "missing", found, "upgrade the older nodes"
 
 
-async def _check_for_stuck_work(health: ClusterHealth) -> Outcome:
+async def check_work(health: ClusterHealth, *, read_store: bool = True) -> Outcome:
+    """Check for stuck work. With `read_store`, this can take a whole timeout if the store is down."""
     # Without a quorum, the overview still shows the last known state, in which all replicas are ready.
     stopped = "services have stopped, and no job or function can start"
     with contextlib.suppress(WetwareError):  # the account may not see the status
         if (await health.kv_store_status()).lacks_quorum:
             return "wrong", f"the store has no quorum, so {stopped}", "ww kv status"
     overview = await health.work_overview()
-    if overview["totals"]["services"] or overview["totals"]["queues"]:
+    if read_store and (overview["totals"]["services"] or overview["totals"]["queues"]):
         try:
             await health.check_work_is_readable()
         except BrokenError as error:
@@ -332,7 +333,7 @@ CLUSTER_CHECKS: Final[dict[str, Callable[[ClusterHealth], Awaitable[Outcome]]]] 
     "node connections": _check_connections,
     "node clocks": _check_clocks,
     "node versions": _check_versions,
-    "work": _check_for_stuck_work,
+    "work": check_work,
     "kept sandboxes": _check_sandbox_saves,
     "durable actors": _check_actor_messages,
     "job results": _check_result_expiry,
@@ -342,18 +343,23 @@ CLUSTER_CHECKS: Final[dict[str, Callable[[ClusterHealth], Awaitable[Outcome]]]] 
 }
 
 
+async def run_check(check: Awaitable[Outcome]) -> Outcome:
+    """Run one check. An error of the cluster becomes its outcome."""
+    try:
+        return await check
+    except BrokenError as error:  # the cluster has failed, not the request
+        return "wrong", f"cannot check: {error}", ""
+    except WetwareError as error:  # the account lacks a grant
+        return "missing", f"cannot check: {error}", ""
+
+
 async def run_checks(
     health: ClusterHealth, names: Sequence[str], *, concurrently: bool = False
 ) -> dict[str, Outcome]:
-    """Run some of the `CLUSTER_CHECKS`. An error of the cluster becomes the outcome of its check."""
+    """Run some of the `CLUSTER_CHECKS`."""
 
     async def run(name: str) -> Outcome:
-        try:
-            return await CLUSTER_CHECKS[name](health)
-        except BrokenError as error:  # the cluster has failed, not the request
-            return "wrong", f"cannot check: {error}", ""
-        except WetwareError as error:  # the account lacks a grant
-            return "missing", f"cannot check: {error}", ""
+        return await run_check(CLUSTER_CHECKS[name](health))
 
     found = await asyncio.gather(*map(run, names)) if concurrently else [await run(name) for name in names]
     return dict(zip(names, found, strict=True))

@@ -56,7 +56,7 @@ def logs(
     """Show the end of a process's stdout and stderr, and its exit reason if it crashed.
 
     Lines appear in the order in which they were written. If the process has used both streams and they go to
-    one terminal or file, those of stderr start with `stderr:`.
+    one terminal, those of stderr start with `stderr:`.
 
     The node retains the output while the process runs, and for a while afterwards. Reading does not consume
     it. `ww ps -a` lists the processes that have exited.
@@ -130,15 +130,20 @@ async def _print_output(process: _RetainedStreams, *, follow: bool, raw: bool) -
     reader, streams = OutputReader(process, END_OFFSET), (sys.stdout.buffer, sys.stderr.buffer)
     filters = [None if raw else escape_filter_for(stream) for stream in streams]
     is_shared, has_stdout = _share_a_file(*streams), False
+    is_marked = is_shared and streams[True].isatty()  # programs get the lines as they were written
+    may_warn = is_shared
     unfinished: list[bool] = [False, False]
     while True:
         # An unfinished line, such as a prompt, is printed once nothing else follows.
         lines = (follow and await reader.read(final=False)) or await reader.read(final=True)
         if reader.skipped:
             write_and_flush(streams[True], b"ww: %d bytes of older output were discarded\n" % reader.skipped)
+        if may_warn and reader.is_approximate:
+            write_and_flush(streams[True], b"ww: the order between stdout and stderr is approximate\n")
+            may_warn = False
         has_stdout = has_stdout or not all(line.stderr for line in lines)
         for stderr, run in groupby(lines, lambda line: line.stderr):
-            mark = STDERR_MARK if stderr and is_shared and has_stdout else b""
+            mark = STDERR_MARK if stderr and is_marked and has_stdout else b""
             content = b"".join(mark + line.content for line in run)
             if unfinished[stderr]:
                 content = content.removeprefix(mark)

@@ -200,7 +200,7 @@ class ClusterViews:
         reader = OutputReader(process, MAX_LOG_BYTES, whole_lines=True)
         runs = groupby(await reader.read(final=True), lambda line: line.stderr)
         parts = [{"stderr": stderr, "text": text_of(list(lines))} for stderr, lines in runs]
-        return {"parts": parts, "skipped": reader.skipped}
+        return {"parts": parts, "skipped": reader.skipped, "approximate": reader.is_approximate}
 
     async def stack(self, target: str) -> dict[str, object]:
         """Return where the threads and tasks of the Python process `PID@NODE` are."""
@@ -230,8 +230,12 @@ class ClusterViews:
             raise changed_error(f"process {target.pid}")
         await {"kill": process.kill, "pause": process.pause, "resume": process.resume}[action]()
 
-    async def control_sandbox(self, account: str, sandbox: str, *, remove: bool) -> None:
-        """Remove or pause a kept sandbox. A busy one refuses the pause."""
+    async def control_sandbox(self, account: str, sandbox: str, created: float, *, remove: bool) -> None:
+        """Remove or pause a kept sandbox, if it is the one that was shown. A busy one refuses the pause."""
+        # The id of a sandbox with a key or name is also that of its successors.
+        page = await self._health.list_work_page(kind="sandboxes", account=account, name=sandbox)
+        if not any((row["id"], row["created"]) == (sandbox, created) for row in page["rows"]):
+            raise changed_error(f"the sandbox {sandbox[:80]}")
         if remove:
             await remove_sandbox(self._health, account, sandbox)
         else:

@@ -28,7 +28,7 @@ from wetware.admin.nodes import parse_target
 from wetware.base.uninterrupted import shield
 from wetware.dashboard.actors import ActorClassViews
 from wetware.dashboard.cluster import PROCESS_ACTIONS, ClusterViews
-from wetware.dashboard.problems import read_other_checks, read_overview
+from wetware.dashboard.problems import read_cheap_checks, read_costly_checks, read_overview
 from wetware.dashboard.work import WORK_ACTIONS, NotFoundError, WorkItemRef, WorkViews
 from wetware.errors import LocalError, WetwareError
 
@@ -42,6 +42,7 @@ __all__ = ["WebUi"]
 
 QUERY_CACHE_SECONDS: Final = 1.0
 CHECK_CACHE_SECONDS: Final = 4.0
+COSTLY_CHECK_CACHE_SECONDS: Final = 300.0
 _CONTENT_TYPES: Final = {".html": "text/html", ".css": "text/css", ".js": "text/javascript"}
 _PAGE_HEADERS: Final = {
     "content-security-policy": "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
@@ -81,7 +82,9 @@ class _CachedQuery:
 
     async def get(self) -> dict[str, object]:
         now = time.monotonic()
-        if self._task is None or (self._task.done() and now - self._started > self._seconds):
+        if self._task is None or (
+            self._task.done() and (now - self._started > self._seconds or self._task.exception())
+        ):
             self._task, self._started = asyncio.create_task(self._query()), now
         return await shield(self._task)  # one tab that closes must not cancel it for the others
 
@@ -124,7 +127,10 @@ class WebUi:
         self._overview = _CachedQuery(self._read_overview, QUERY_CACHE_SECONDS)
         self._state = _CachedQuery(self._read_state, QUERY_CACHE_SECONDS)
         self._checks = _CachedQuery(
-            lambda: read_other_checks(self._require_cluster_views.health), CHECK_CACHE_SECONDS
+            lambda: read_cheap_checks(self._require_cluster_views.health), CHECK_CACHE_SECONDS
+        )
+        self._costly_checks = _CachedQuery(
+            lambda: read_costly_checks(self._require_cluster_views.health), COSTLY_CHECK_CACHE_SECONDS
         )
 
     async def handle_request(self, request: Request) -> Response:
@@ -173,7 +179,8 @@ class WebUi:
             case "GET", "/overview":
                 return await self._overview.get()
             case "GET", "/checks":
-                return await self._checks.get()
+                cheap, costly = await asyncio.gather(self._checks.get(), self._costly_checks.get())
+                return {"cheap": cheap, "costly": costly}
             case "GET", "/state":
                 self._require_full_access()
                 return await self._state.get()
@@ -293,7 +300,10 @@ class WebUi:
             )
         if what in ("pause sandbox", "remove sandbox"):
             return self._require_cluster_views.cluster.control_sandbox(
-                str(fields["account"]), str(fields["sandbox"]), remove=what == "remove sandbox"
+                str(fields["account"]),
+                str(fields["sandbox"]),
+                float(str(fields["created"])),
+                remove=what == "remove sandbox",
             )
         if what in ("retry message", "discard message"):
             return self._actor_class(fields).settle(
@@ -303,7 +313,7 @@ class WebUi:
             return self._require_cluster_views.health.dismiss_node(str(fields["peer"]))
         if what == "retry all":
             return self._require_cluster_views.work.retry_failed(
-                WorkItemRef.parse(fields), str(fields.get("search", "")), int(str(fields["count"]))
+                WorkItemRef.parse(fields), str(fields.get("search", "")), int(str(fields.get("revision", 0)))
             )
         if what in WORK_ACTIONS:
             return self._require_cluster_views.work.apply_action(

@@ -391,20 +391,19 @@ class WorkViews:
             value = text
         await Functions(self._account_access_for(subject)).answer(address, value)
 
-    async def retry_failed(self, subject: WorkItemRef, search: str, count: int) -> None:
-        """Retry the failed jobs that match a search, unless they are more than the `count` that was shown."""
+    async def retry_failed(self, subject: WorkItemRef, search: str, revision: int) -> None:
+        """Retry the failed jobs that match a search, and had failed by the `revision` that was shown."""
+        if not revision:
+            raise LocalError(
+                "nothing was done: this needs a node of 0.6.0; upgrade it, or use `ww job retry`"
+            )
         queue = self._queue(subject)
         keys = [
             each.key
             async for each in queue.states()
             if each.state == "failed" and not isinstance(each.reason, Killed) and has_words(each.key, search)
         ]
-        if len(keys) > count:
-            raise LocalError(
-                f"nothing was done: there are {len(keys)} such jobs, but the page showed {count}; "
-                "check them again, or use `ww job retry`"
-            )
-        if not keys or not await queue.retry(*keys):
+        if not keys or not await queue._requeue(tuple(keys), until=revision):  # noqa: SLF001 - not for programs
             raise changed_error("the list of failed jobs")
 
     async def apply_action(self, action: str, subject: WorkItemRef, seen: str) -> None:

@@ -54,7 +54,10 @@ class ExitRecordFacade(Process_Server):
         if (tail := record.stderr if stderr else record.stdout) is None:
             raise output_not_retained_error(record.info.pid, stderr=stderr)
         if WRITE_TIMES_OFFSET <= offset < 2 * WRITE_TIMES_OFFSET and (times := record.times[stderr]):
-            return {"content": times.encode(offset - WRITE_TIMES_OFFSET, limit), "offset": offset}
+            return {
+                "content": times.encode(offset - WRITE_TIMES_OFFSET, limit),
+                "offset": times.reply_offset(offset),
+            }
         start, content = tail
         begin = min(max(offset - start, 0), len(content))
         end = begin + limit

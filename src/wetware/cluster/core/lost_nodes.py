@@ -52,10 +52,16 @@ class LostNodes:
     def on_left(self, event: Left, now: float) -> None:
         """Note that a member is gone."""
         node = self._members.pop(event.peer.text, None)
-        if node is not None and event.why != "left":
+        if node is not None and event.why != "left" and not self._has_returned(node):
             self._lost[node.peer] = node._replace(since=now)
             if len(self._lost) > MAX_LOST_NODES:
                 self.dismiss(next(iter(self._lost)))
+
+    def _has_returned(self, node: LostNode) -> bool:
+        """Return whether it has joined with a new id before its old one was declared dead."""
+        return bool(node.name) and any(
+            (each.name, each.host) == (node.name, node.host) for each in self._members.values()
+        )
 
     def dismiss(self, peer: str) -> None:
         """Forget a node, if it is lost."""

@@ -62,7 +62,7 @@ export function requestCard(request, linked) {
   const about = `to: ${request.asks}`;
   const hint = request.approval ? "Reason (optional)" : "Or reply with a text";
   return h("li.card.warn", { "data-key": request.key },
-    h("div.request", { tabindex: 0 }, request.asks),
+    h("div.request", null, request.asks),
     h("div.muted", null, "From ", requester(request, linked), ` · open for ${duration(Math.max(request.seconds, 1))}`),
     h("form.actions", { onsubmit },
       h("input", { name: "text", placeholder: hint, "aria-label": hint, autocomplete: "off", maxlength: 2000 }),
@@ -111,7 +111,7 @@ export function overview(route, state) {
   const seen = {};
   const first = shown.filter(({ kind }) => !isOfWork({ kind }) || (seen[kind] = (seen[kind] ?? 0) + 1) <= MAX_PER_KIND);
   const { questions, notes = [] } = state;
-  const gaps = [state.unchecked, state.counting && "The node is still counting failed jobs and functions."].filter(Boolean);
+  const gaps = [...(state.gaps ?? []), state.counting && "The node is still counting failed jobs and functions."].filter(Boolean);
   const calm = gaps.length || state.silent.length ? "Not everything is checked" : "Nothing needs attention";
   return [
     heading([], total || questions.length ? "Needs attention" : calm),

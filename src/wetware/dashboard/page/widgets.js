@@ -77,10 +77,11 @@ export const section = (title, ...content) => h("section", { "data-key": title }
 export const textSection = (title, text, tone = "plain") => text && section(title, h(`pre.${tone}`, { tabindex: 0 }, text));
 
 /** The output of a process, as `/output` returns it, or the `error` of that request. */
-export function outputLog({ parts = [], skipped, error }) {
+export function outputLog({ parts = [], skipped, approximate, error }) {
   if (!parts.length) return muted(error?.message ?? "No output yet.");
   return [
     skipped > 0 && muted(`The first ${size(skipped)} of the output are not shown.`),
+    approximate && muted("The times of older lines are missing, so the order between stdout and stderr is approximate."),
     h("div.log", { tabindex: 0, "data-key": "log" }, h("div.streams", null, parts.map(({ stderr, text }) => h(stderr ? "pre.stderr" : "pre", null, text)))),
   ];
 }

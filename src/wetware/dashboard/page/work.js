@@ -34,14 +34,14 @@ const coverage = ({ counting, latest }) => [
 /** Fetch the page of a list that the address selects, and show it with its filters. */
 export async function list(route, query, columns, empty, fetchPage = (query) => get("/list", query)) {
   const { state, search, sort } = route.query;
-  const { rows, total, counts, paused, counting, latest } = await fetchPage({ state, search, sort, ...query, offset: offsetOf(route) });
+  const { rows, total, counts, paused, counting, latest, revision } = await fetchPage({ state, search, sort, ...query, offset: offsetOf(route) });
   const content = [
     filters(route, counts),
     table(rows, rowKey, columns, state || search || total ? "Nothing matches." : empty, { route, fields: SORT_FIELDS[query.kind] }),
     pager(route, total),
     coverage({ counting, latest }),
   ];
-  return { content, counts, paused };
+  return { content, counts, paused, revision };
 }
 
 function reasonSection(reasons = []) {
@@ -121,17 +121,19 @@ const jobColumns = (queue) => ({
 
 export async function queue(route) {
   const [, account, name] = route.path;
-  const { content, counts, paused } = await list(route, { kind: "jobs", account, name }, jobColumns(name), "The queue has no jobs.");
+  const { content, counts, paused, revision } = await list(route, { kind: "jobs", account, name }, jobColumns(name), "The queue has no jobs.");
   if (!Object.values(counts).some(Boolean)) {
     const { rows, total } = await get("/list", { kind: "queues", account, search: name });
     if (total === rows.length && !rows.some((row) => row.name === name)) return [heading([link("Queues", ["queues"])], name), muted("There is no such queue.")];
   }
   const { search } = route.query;
-  const count = search ? (await get("/list", { kind: "jobs", account, name, search, state: "failed" })).total : counts.failed;
+  const failed = search ? await get("/list", { kind: "jobs", account, name, search, state: "failed" }) : { total: counts.failed, revision };
+  const count = failed.total;
+  const older = failed.latest > 0 ? `, including any that are older than the ${number(failed.latest)} results that the list covers` : "";
   const jobs = plural(count, "job");
-  const retry = () => act({ what: "retry all", kind: "job", account, queue: name, search, count }, `Added the failed jobs of ${name} again${search ? ` that match “${search}”` : ""}.`);
+  const retry = () => act({ what: "retry all", kind: "job", account, queue: name, search, revision: failed.revision }, `Added the failed jobs of ${name} again${search ? ` that match “${search}”` : ""}.`);
   const which = search ? `The failed jobs that match “${search}”` : "All failed jobs of the queue";
-  const ask = () => confirmed("Retry", `Retry ${jobs} in ${name}?`, `${which} run again. Cancelled jobs do not.`, retry);
+  const ask = () => confirmed("Retry", `Retry ${older && "at least "}${jobs} in ${name}?`, `${which} run again${older}. Cancelled jobs do not, nor do those that fail from now on.`, retry);
   return [heading([link("Queues", ["queues"])], name, pausedBadge(paused), typeof paused === "boolean" && pauseOrResume("queue", { account, name }, paused), count > 0 && button(search ? "Retry matching failed" : "Retry all failed", ask)),
     facts({ Account: await accountName({ account }) }), content];
 }
@@ -321,9 +323,9 @@ export async function schedule(route) {
 // --- kept sandboxes
 const unsavedFor = (row) => row.unsaved_since > 0 && duration(Math.max(Date.now() / 1000 - row.unsaved_since, 0));
 
-function sandboxButtons({ account, id, name, paused }, next) {
-  const pause = () => act({ what: "pause sandbox", account, sandbox: id }, `Paused ${id}. Its next use resumes it.`);
-  const remove = () => act({ what: "remove sandbox", account, sandbox: id }, `Removed ${id}.`, next);
+function sandboxButtons({ account, id, name, paused, created }, next) {
+  const pause = () => act({ what: "pause sandbox", account, sandbox: id, created }, `Paused ${id}. Its next use resumes it.`);
+  const remove = () => act({ what: "remove sandbox", account, sandbox: id, created }, `Removed ${id}.`, next);
   const ask = () => confirmed("Remove sandbox", `Remove sandbox ${id}?`, "Its variables and files are deleted.", remove);
   return [!paused && !name && button("Pause", pause, { about: id }), button("Remove", ask, { about: id, danger: true })];
 }

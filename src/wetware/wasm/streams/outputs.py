@@ -228,7 +228,8 @@ class Capture:
         """
         if self._times is not None and WRITE_TIMES_OFFSET <= since < 2 * WRITE_TIMES_OFFSET:
             with self._lock:
-                return since, self._times.encode(since - WRITE_TIMES_OFFSET, limit), False
+                entries = self._times.encode(since - WRITE_TIMES_OFFSET, limit)
+                return self._times.reply_offset(since), entries, False
         while True:
             with self._lock:
                 end = self._start + len(self._buffer)

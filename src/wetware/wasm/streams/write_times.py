@@ -1,11 +1,12 @@
 """The times at which the lines of a captured stream were written.
 
 `Process.log` returns them like a further part of the stream: a read at `WRITE_TIMES_OFFSET + N` gives the
-entries for the bytes from N on.
+entries for the bytes from N on. The offset of the reply is larger if times are missing: see `reply_offset`.
 """
 
 from __future__ import annotations
 
+import math
 import struct
 from array import array
 from bisect import bisect_right
@@ -25,15 +26,17 @@ class WriteTimes:
     If that is too little, the oldest lines share the time of an earlier line.
     """
 
-    __slots__ = ("_max_entries", "_offsets", "_times")
+    __slots__ = ("_exact_from", "_max_entries", "_offsets", "_times")
 
     def __init__(self, capacity: int = 0) -> None:
         self._max_entries = max(capacity // _CAPACITY_BYTES_PER_ENTRY, _MIN_ENTRIES)
         self._offsets, self._times = array("Q"), array("Q")
+        self._exact_from = 0
 
     def add(self, offset: int, time_ns: int) -> None:
         """Record the time of a write."""
         if len(self._offsets) >= self._max_entries:
+            self._exact_from = self._offsets[self._max_entries // 2]
             thinned = slice(1, self._max_entries // 2, 2)
             del self._offsets[thinned], self._times[thinned]
         self._offsets.append(offset)
@@ -50,12 +53,23 @@ class WriteTimes:
         part = slice(first, first + max_bytes // _ENTRY.size)
         return b"".join(map(_ENTRY.pack, self._offsets[part], self._times[part]))
 
+    def reply_offset(self, offset: int) -> int:
+        """Return the first offset, from that of a read on, after which no time is missing."""
+        return max(offset, WRITE_TIMES_OFFSET + self._exact_from)
+
     def tail(self, since: int, capacity: int) -> WriteTimes:
-        """Return the times of the bytes from the offset `since` on, for a smaller capacity."""
+        """Return the times of the bytes from the offset `since` on, for a smaller capacity.
+
+        If they do not fit, the latest fill one half of it, and the others are thinned evenly.
+        """
         kept = WriteTimes(capacity)
         first = max(bisect_right(self._offsets, since) - 1, 0)
-        last = max(first + 1, len(self._offsets) - kept._max_entries + 1)
-        for part in slice(first, first + 1), slice(last, None):
+        exact, half = first, kept._max_entries // 2
+        kept._exact_from = self._exact_from
+        if len(self._offsets) - first > kept._max_entries:
+            exact = len(self._offsets) - half
+            kept._exact_from = max(self._exact_from, self._offsets[exact])
+        for part in slice(first, exact, math.ceil((exact - first) / half) or 1), slice(exact, None):
             kept._offsets += self._offsets[part]
             kept._times += self._times[part]
         return kept

@@ -189,7 +189,10 @@ def list_page(index: WorkIndex, query: Query, now: float) -> Row:
         case "jobs" | "runs":
             tables = [(group, group.jobs) for group in groups if group.name == query.name]
             paused = next((group.paused for group, _ in tables if group.has_program), None)
-            return _task_page(index, tables, query, JOB_STATES) | {"paused": paused}
+            return _task_page(index, tables, query, JOB_STATES) | {
+                "paused": paused,
+                "revision": index.revision,
+            }
         case "functions":
             tables = [(group, group.functions) for group in groups if group.functions.has_work]
             return _task_page(index, tables, query, FUNCTION_STATES)

@@ -52,12 +52,14 @@ class OutputReader:
     Attributes:
         skipped: the number of bytes that the last read has missed.
         ended: whether all output has been read, and no more will follow.
+        is_approximate: whether the last read has merged the streams although times were missing.
     """
 
     def __init__(self, process: _ProcessWithLog, max_bytes: int, *, whole_lines: bool = False) -> None:
         self._process, self._max_bytes, self._whole_lines = process, max_bytes, whole_lines
         self._offsets = {False: 0, True: 0}  # by `stderr`
-        self.skipped, self.ended = 0, False
+        self._exact_from = {False: 0, True: 0}  # no time is missing from these offsets on
+        self.skipped, self.ended, self.is_approximate = 0, False, False
 
     async def read(self, *, final: bool) -> list[Line]:
         """Return the new lines; unfinished ones only if `final`. After an error, the call can be repeated."""
@@ -72,6 +74,10 @@ class OutputReader:
         while not final and stdout and stdout[-1][0].start >= stdout_end and stdout[-1][1].time_ns > latest:
             stdout.pop()
         self.skipped, self.ended = 0, stdout_ended and stderr_ended
+        self.is_approximate = bool(stdout and stderr) and any(
+            not line.time_ns or offsets.start < self._exact_from[line.stderr]
+            for offsets, line in (stdout[0], stderr[0])
+        )
         for stream, found in ((False, stdout), (True, stderr)):
             if found:
                 self.skipped += found[0][0].start - self._offsets[stream]
@@ -105,7 +111,9 @@ class OutputReader:
     async def _times(self, start: int, end: int, *, stderr: bool) -> WriteTimes:
         times = WriteTimes()
         while start < end < WRITE_TIMES_OFFSET:
-            _, entries, _ = await self._process.log(stderr=stderr, offset=WRITE_TIMES_OFFSET + start)
+            at, entries, _ = await self._process.log(stderr=stderr, offset=WRITE_TIMES_OFFSET + start)
+            if at > WRITE_TIMES_OFFSET + start:
+                self._exact_from[stderr] = at - WRITE_TIMES_OFFSET
             if (last := times.extend(entries)) <= start:
                 break
             start = last
