@@ -26,10 +26,13 @@ from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.dashboard.programs import ProgramViews
+from wetware.errors import RemoteError
 from wetware.leashes.approvals.control_sockets import ControlConnections
+from wetware.process.reasons import Exited
 from wetware.spawn.lineage import starting_child
 from wetware.spawn.tree_status import WaitingChild
 from wetware.work.core.functions import Function
+from wetware.work.results import pack
 
 pytestmark = [NEEDS_BROWSER, pytest.mark.slow, pytest.mark.timeout(600)]
 
@@ -263,3 +266,21 @@ async def test_lists_keep_their_rows_focus_search_and_position(one, monkeypatch)
     await browser.shows("Work is shown as it was last known: the store has no quorum")
     await visit(browser, "/nodes", "name=anna")
     await until(lambda: texts(browser, "tr[data-key='2a'] td[data-label=Store]"), ["voter"].__eq__)
+
+
+async def test_retry_of_all_spares_later_failures_and_refused_checks_are_named(one, monkeypatch):
+    async def refuse(_health):
+        raise RemoteError("refused")
+
+    _, client, _, page = one
+    monkeypatch.setattr(ClusterHealth, "lost_nodes", refuse)
+    browser = await page()
+    await browser.shows("Not everything is checked", "lost nodes: cannot check: refused", "Last checked at")
+    jobs, work = await client.jobs("q"), (await client.reached()).work
+    await work.put("q/done/seen", pack(Exited(1), None, begun=1))
+    await visit(browser, f"/queue/{client.key.peer}/q", "Retry all failed")
+    await browser.click("button", "Retry all failed")
+    await work.put("q/done/unseen", pack(Exited(1), None, begun=1))
+    await browser.click("#ask-yes")
+    await browser.shows("Added the failed jobs of q again")
+    assert {each.key: each.state async for each in jobs.states()} == {"seen": "waiting", "unseen": "failed"}

@@ -33,7 +33,12 @@ async def read_overview(health: ClusterHealth) -> dict[str, object]:
     store, work = await asyncio.gather(
         run_check(CLUSTER_CHECKS["store"](health)), run_check(check_work(health, read_store=False))
     )
-    defaults = {"totals": None, "lost": [], "nodes": len(health.fleet.rows), "outage": _outage(work)}
+    defaults: dict[str, object] = {
+        "totals": None,
+        "lost": [],
+        "nodes": len(health.fleet.rows),
+        "outage": _outage(work),
+    }
     return defaults | _page({"store": store, "work": work})
 
 
