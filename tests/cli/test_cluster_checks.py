@@ -23,10 +23,11 @@ from wetware.cli.cluster.checks import CLUSTER_CHECKS, ClusterCheckRunner
 from wetware.cli.doctor import Health
 from wetware.cli.results import Text
 from wetware.cluster.core.heartbeat import Reach
+from wetware.cluster.core.lost_nodes import LostNode
 from wetware.cluster.core.policy import Grant
 from wetware.cluster.core.versions import VERSION_META_ENTRY
 from wetware.cluster.net.dialer import UnreachableError
-from wetware.dashboard.problems import read_overview
+from wetware.dashboard.problems import read_cheap_checks, read_overview
 from wetware.errors import BrokenError, LocalError
 from wetware.kv.internal_records import InternalRecords
 from wetware.kv.metrics import store_metrics
@@ -174,6 +175,26 @@ async def test_overview_lists_the_store_members_that_have_left_the_cluster(healt
     assert (await read_overview(health))["lost"] == []
     monkeypatch.setattr(health, "kv_store_status", store)
     assert (await read_overview(health))["lost"] == [{"peer": "", "name": "2a", "role": "voter"}]
+
+
+async def test_checks_that_an_outage_interrupts_share_one_note(health, monkeypatch):
+    for name in "tenants_without_package_list", "tenants_in_shared_mode":
+        monkeypatch.setattr(health, name, Mock(side_effect=BrokenError("no quorum")))
+    page = await read_cheap_checks(health)
+    assert page["problems"] == []
+    assert page["gaps"] == ["tenant packages, tenant isolation: cannot check: no quorum"]
+
+
+async def test_only_an_operator_is_offered_to_dismiss_a_lost_node(tmp_path, monkeypatch):
+    async def lost_nodes(_health):
+        return [LostNode(peer="gone", name="chen", host="vm", since=1.0)], []
+
+    monkeypatch.setattr(ClusterHealth, "lost_nodes", lost_nodes)
+    async with tenant_cluster(tmp_path, root='grant = "all"', ada='grant = "tenant"') as cluster:
+        for name, expected in ("root", True), ("ada", False):
+            health = ClusterHealth(Fleet((await cluster.login(name)).client, [], 60.0))
+            (problem,) = (await CLUSTER_CHECKS["lost nodes"](health)).problems
+            assert problem["dismissible"] is expected
 
 
 async def test_store_with_a_failed_replica_reports_no_leader_and_does_not_suggest_recovery(

@@ -263,7 +263,7 @@ async def test_lists_keep_their_rows_focus_search_and_position(one, monkeypatch)
         return Status("s", [{"peer": "", "member": "2a", "role": "voter", "reachable": False}], [])
 
     monkeypatch.setattr(ClusterHealth, "kv_store_status", without_quorum)
-    await browser.shows("Work is shown as it was last known: the store has no quorum")
+    await browser.shows("may be missing or out of date: the store has no quorum")
     await visit(browser, "/nodes", "name=anna")
     await until(lambda: texts(browser, "tr[data-key='2a'] td[data-label=Store]"), ["voter"].__eq__)
 

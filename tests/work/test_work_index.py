@@ -1,21 +1,25 @@
 """The index of work records, and the problems, metrics and lists that are derived from it."""
 
+import asyncio
 import gc
 import json
 import math
 import sys
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 import pytest
 
 from wetware.base.values import plain_data
 from wetware.errors import LocalError
+from wetware.kv.core.transaction import Event
 from wetware.process.reasons import Exited, Killed, Limit
 from wetware.work.core.functions import Function, FunctionOutcome
 from wetware.work.core.records import AttemptHistory, Job, QueueConfig
 from wetware.work.core.replicas import Replica, Run, Service, Version
 from wetware.work.core.timetable import Timetable
 from wetware.work.core.waiting import WaitingReason
+from wetware.work.monitor import follower
 from wetware.work.monitor.index import Counters, WorkIndex
 from wetware.work.monitor.problems import find_problems
 from wetware.work.monitor.reports import PAGE_SIZE, Query, list_page, overview, work_metrics
@@ -278,3 +282,13 @@ def test_cost_of_a_refresh_does_not_depend_on_the_number_of_jobs():
         return len(events)
 
     assert calls(900) == calls(30)
+
+
+async def test_job_that_ends_during_the_load_keeps_its_last_attempt(records, monkeypatch):
+    runs = AttemptHistory([[2, "anna", 1.0, 2.0, ""]]).content()
+    changes = {"runs/a": runs, "done/a": FAILED, "job/a": None}  # the load has not seen the job
+    events = [Event(f"work/ada/q/{key}", value, 5) for key, value in changes.items()]
+    monkeypatch.setattr(follower, "changes_of_work", AsyncMock(side_effect=[(events, 5), LocalError("end")]))
+    with pytest.raises(LocalError):
+        await follower._watch(None, records.index, asyncio.Lock())
+    assert records.index.accounts["ada"]["q"].last_attempt("a") == ("anna", 2.0, "")

@@ -85,14 +85,21 @@ async def _check_lost_nodes(health: ClusterHealth) -> Outcome:
         return "missing", f"cannot check {health.node_name(silent[0].row.peer)}: {silent[0].why}", ""
     if not lost:
         return "ok", "no node has gone without stopping", ""
+    dismissible = await health.is_operator()
+    remedy = "Start it again, or dismiss this notice." if dismissible else "An operator can start it again."
     problems = [
         problem_report(
             "lost_node",
             f"The node {health.node_name(each.peer)} has gone without stopping",
-            f"It ran on {each.host}. Start it again, or dismiss this notice.",
+            f"It ran on {each.host}. {remedy}",
             "nodes",
         )
-        | {"since": each.since, "peer": each.peer, "name": health.node_name(each.peer)}
+        | {
+            "since": each.since,
+            "peer": each.peer,
+            "name": health.node_name(each.peer),
+            "dismissible": dismissible,
+        }
         for each in lost
     ]
     names = ", ".join(health.node_name(each.peer) for each in lost)

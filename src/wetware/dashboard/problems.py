@@ -19,6 +19,8 @@ __all__ = ["read_cheap_checks", "read_costly_checks", "read_overview"]
 
 _COSTLY_CHECKS: Final = ("blob store", "node connections", "kept sandboxes")
 """These probe the bucket, walk all blobs or sandboxes, or make the nodes dial each other."""
+_OUTAGE_CHECKS: Final = ("store", "work")
+"""These report an outage. The other checks that it interrupts share one note."""
 _VIEWS: Final = {"store": "store", "work": "store", "blob store": "blobs", "kept sandboxes": "sandboxes"}
 """The views to which failed checks link, if not to the nodes."""
 
@@ -69,6 +71,7 @@ def _page(outcomes: Mapping[str, Outcome]) -> dict[str, object]:
     Checks that could not run are listed as `gaps`, and advice as `notes`.
     """
     gaps: list[str] = []
+    interrupted: dict[str, str] = {}
     problems: list[Mapping[str, object]] = []
     counts, notes, data = Counter[str](), list[str](), dict[str, object]()
     for name, outcome in outcomes.items():
@@ -79,6 +82,8 @@ def _page(outcomes: Mapping[str, Outcome]) -> dict[str, object]:
             listed = outcome.problems
             counts.update(outcome.unlisted)
             data |= outcome.data
+        elif state == "wrong" and found.startswith("cannot check") and name not in _OUTAGE_CHECKS:
+            interrupted[name] = found
         elif state == "wrong":
             listed = [
                 problem_report("check", f"The check “{name}” has failed", detail, _VIEWS.get(name, "nodes"))
@@ -87,4 +92,6 @@ def _page(outcomes: Mapping[str, Outcome]) -> dict[str, object]:
             (gaps if found.startswith("cannot check") else notes).append(f"{name}: {detail}")
         problems += listed
         counts.update(str(each["kind"]) for each in listed)
+    if interrupted:
+        gaps.append(f"{', '.join(interrupted)}: {next(iter(interrupted.values()))}")
     return {**data, "problems": problems, "counts": counts, "notes": notes, "gaps": gaps}

@@ -72,8 +72,8 @@ export function showBanner(id, text, isError = true) {
 
 const pending = new Set(); // the actions that have no response yet, so that another click does not repeat them
 
-/** Run an action, report its outcome, and refresh. With `next`, go to that address on success. */
-export async function act(fields, success, next) {
+/** Run an action, report its outcome, and refresh. With `next`, go to that address on success. An error follows `errorPrefix`. */
+export async function act(fields, success, next, errorPrefix = "") {
   const key = JSON.stringify(fields);
   if (pending.has(key)) return;
   pending.add(key);
@@ -82,7 +82,7 @@ export async function act(fields, success, next) {
     if (next) history.pushState(null, "", asLastShown(next));
     showBanner("notice", success, false);
   } catch (error) {
-    showBanner("notice", error.message);
+    showBanner("notice", errorPrefix + error.message);
   }
   pending.delete(key);
   dispatchEvent(new Event("acted"));

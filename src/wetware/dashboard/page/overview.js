@@ -33,7 +33,7 @@ export function problemList(problems, ...more) {
         h("span.title", null, problem.title, owner(problem)),
         h("span.muted", null, time(problem.since)),
         h("span.detail", null, withCode(problem.detail))),
-      problem.peer && h("div.actions", null, button("Dismiss", () => act({ what: "dismiss", peer: problem.peer }, `Dismissed the node ${problem.name}.`), { about: problem.name })));
+      problem.dismissible && h("div.actions", null, button("Dismiss", () => act({ what: "dismiss", peer: problem.peer }, `Dismissed the node ${problem.name}.`), { about: problem.name })));
   }), more);
 }
 
@@ -52,7 +52,7 @@ export function requestCard(request, linked) {
     const text = form.elements.text.value.trim();
     if (value === undefined && !text) return form.elements.text.focus();
     const [fields, said] = value === undefined ? [{ answer: text }, `“${text}”`] : [{ answer: value, reason: text }, value ? "Yes" : "No"];
-    act({ what: "answer", question: request.key, ...fields }, `The answer was sent: ${said} to “${request.asks}”`);
+    act({ what: "answer", question: request.key, ...fields }, `The answer was sent: ${said} to “${request.asks}”`, undefined, `“${request.asks}”: `);
   };
   const answer = (value) => (event) => send(event.target.form, value);
   const onsubmit = (event) => {
@@ -137,7 +137,7 @@ export function approvals(route, state) {
   return [
     heading([], "Approvals"),
     paged(route, state.questions, (rows) => h("ul.cards", { "data-key": "requests" }, rows.map((request) => requestCard(request, state.mode === "cluster")))),
-    !state.questions.length && muted(state.silent.length ? "It is unknown whether requests are waiting for you." : "No request is waiting for you."),
+    !state.questions.length && muted(state.outage || state.silent.length ? "It is unknown whether requests are waiting for you." : "No request is waiting for you."),
     others.length > 0 && section("Waiting for other people", problemList(others)),
   ];
 }

@@ -87,7 +87,8 @@ async function render(responses) {
   try {
     const state = withChecks({ questions: [], leashes: [], silent: [], ...(await request("/overview")) });
     if (number !== latest) return;
-    warning = state.outage ? `Work is shown as it was last known: ${state.outage}.` : state.silent.map((text) => `Approval requests may be missing: ${text}`).join(" ");
+    const outage = state.outage ? [`Work, its problems and its totals may be missing or out of date: ${state.outage}.`] : [];
+    warning = [...outage, ...state.silent.map((text) => `Approval requests may be missing: ${text}`)].join(" ");
     const route = currentRoute();
     const tabs = TABS_BY_MODE[state.mode];
     const name = route.path[0] || Object.keys(tabs[0][1])[0];

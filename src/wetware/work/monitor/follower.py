@@ -6,19 +6,22 @@ import asyncio
 import contextlib
 import logging
 import time
-from itertools import batched
+from itertools import batched, groupby
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv.internal_records import InternalRecords
-from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX
+from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX, RecordKey
 from wetware.work.monitor.index import LOADED_KINDS, Counters, WorkIndex
 from wetware.work.monitor.recount import Recount
 from wetware.work.pacing import Pacer
 from wetware.work.unfinished import changes_of_work, unfinished_work
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
     from wetware.kv.cluster_store import ClusterStore
+    from wetware.kv.core.transaction import Event
 
 __all__ = ["IndexFollower"]
 
@@ -122,12 +125,25 @@ async def _load(records: InternalRecords) -> WorkIndex:
     return index
 
 
+def _attempts_last(events: Iterable[Event]) -> Iterator[Event]:
+    """Move each transaction's attempts behind its other changes.
+
+    The index keeps only the attempts of listed jobs, and lacks a job that has ended during the load.
+    """
+
+    def is_attempts(event: Event) -> bool:
+        return (place := RecordKey.parse(event.key)) is not None and place.kind == ATTEMPT_HISTORY_PREFIX
+
+    for _, transaction in groupby(events, lambda event: event.version):
+        yield from sorted(transaction, key=is_attempts)
+
+
 async def _watch(records: InternalRecords, index: WorkIndex, watching: asyncio.Lock) -> None:
     pacer = Pacer()
     while True:
         events, revision = await changes_of_work(records, LOADED_KINDS, index.revision)
         async with watching:
-            for key, value, version in events:
+            for key, value, version in _attempts_last(events):
                 await pacer.before(value, version)
                 index.apply(key, value, version, time.time())
             index.revision = revision
