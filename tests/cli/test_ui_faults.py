@@ -56,6 +56,14 @@ TALKER = r"""(module
 """Writes to stdout, stderr and stdout, and then sleeps."""
 STOP_CLOCK = "performance.now = (now => () => now)(performance.now())"
 """Every later refresh then counts as recent, however slow the machine is."""
+HEADER_GROWTH = """(() => {
+  const header = document.querySelector("header"), badge = '<span class="count">12</span>';
+  header.querySelectorAll(".count").forEach((each) => each.remove());
+  const before = header.offsetHeight;
+  [...header.querySelectorAll("nav a")].slice(0, 2).forEach((each) => each.innerHTML += badge);
+  return header.offsetHeight - before;
+})()"""
+"""How much higher two badges make the header."""
 
 
 async def fits(browser):
@@ -264,6 +272,9 @@ async def test_lists_keep_their_rows_focus_search_and_position(one, monkeypatch)
 
     monkeypatch.setattr(ClusterHealth, "kv_store_status", without_quorum)
     await browser.shows("may be missing or out of date: the store has no quorum")
+    await visit(browser, "/approvals", "It is unknown whether requests are waiting")
+    await browser.overflow(WIDE)
+    assert await browser.run(HEADER_GROWTH) == 0
     await visit(browser, "/nodes", "name=anna")
     await until(lambda: texts(browser, "tr[data-key='2a'] td[data-label=Store]"), ["voter"].__eq__)
 
