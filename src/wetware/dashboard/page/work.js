@@ -4,7 +4,7 @@ import { act, address, confirmed, get, request } from "./api.js";
 import { h } from "./dom.js";
 import { requestCard } from "./overview.js";
 import {
-  PAGE_SIZE, accountName, badge, button, code, duration, facts, filters, heading, link, muted, number, offsetOf, owner, pager, plural, section, size, table, textSection, time, withCode,
+  PAGE_SIZE, accountName, badge, button, code, duration, facts, filters, heading, link, muted, number, offsetOf, outputLog, owner, pager, plural, section, size, table, textSection, time, withCode,
 } from "./widgets.js";
 
 const MAX_REPLICA_LOGS = 5;
@@ -34,14 +34,14 @@ const coverage = ({ counting, latest }) => [
 /** Fetch the page of a list that the address selects, and show it with its filters. */
 export async function list(route, query, columns, empty, fetchPage = (query) => get("/list", query)) {
   const { state, search, sort } = route.query;
-  const { rows, total, counts, paused, counting, latest } = await fetchPage({ state, search, sort, ...query, offset: offsetOf(route) });
+  const { rows, total, counts, paused, counting, latest, revision } = await fetchPage({ state, search, sort, ...query, offset: offsetOf(route) });
   const content = [
     filters(route, counts),
     table(rows, rowKey, columns, state || search || total ? "Nothing matches." : empty, { route, fields: SORT_FIELDS[query.kind] }),
     pager(route, total),
     coverage({ counting, latest }),
   ];
-  return { content, counts, paused };
+  return { content, counts, paused, revision };
 }
 
 function reasonSection(reasons = []) {
@@ -121,22 +121,27 @@ const jobColumns = (queue) => ({
 
 export async function queue(route) {
   const [, account, name] = route.path;
-  const { content, counts, paused } = await list(route, { kind: "jobs", account, name }, jobColumns(name), "The queue has no jobs.");
+  const { content, counts, paused, revision } = await list(route, { kind: "jobs", account, name }, jobColumns(name), "The queue has no jobs.");
   if (!Object.values(counts).some(Boolean)) {
     const { rows, total } = await get("/list", { kind: "queues", account, search: name });
     if (total === rows.length && !rows.some((row) => row.name === name)) return [heading([link("Queues", ["queues"])], name), muted("There is no such queue.")];
   }
-  const count = plural(counts.failed, "job");
-  const retry = () => act({ what: "retry all", kind: "job", account, queue: name }, "The jobs were added again.");
-  const ask = () => confirmed("Retry", `Retry ${count} in ${name}?`, "All failed jobs of the queue run again. Cancelled jobs do not.", retry);
-  return [heading([link("Queues", ["queues"])], name, pausedBadge(paused), typeof paused === "boolean" && pauseOrResume("queue", { account, name }, paused), counts.failed > 0 && button("Retry all failed", ask)),
+  const { search } = route.query;
+  const failed = search ? await get("/list", { kind: "jobs", account, name, search, state: "failed" }) : { total: counts.failed, revision };
+  const count = failed.total;
+  const older = failed.latest > 0 ? `, including any that are older than the ${number(failed.latest)} results that the list covers` : "";
+  const jobs = plural(count, "job");
+  const retry = () => act({ what: "retry all", kind: "job", account, queue: name, search, revision: failed.revision }, `Added the failed jobs of ${name} again${search ? ` that match “${search}”` : ""}.`);
+  const which = search ? `The failed jobs that match “${search}”` : "All failed jobs of the queue";
+  const ask = () => confirmed("Retry", `Retry ${older && "at least "}${jobs} in ${name}?`, `${which} run again${older}. Cancelled jobs do not, nor do those that fail from now on.`, retry);
+  return [heading([link("Queues", ["queues"])], name, pausedBadge(paused), typeof paused === "boolean" && pauseOrResume("queue", { account, name }, paused), count > 0 && button(search ? "Retry matching failed" : "Retry all failed", ask)),
     facts({ Account: await accountName({ account }) }), content];
 }
 
 export async function job({ path: [kind, account, queue, name] }) {
-  const subject = { kind, account, queue, name };
-  const view = await get("/detail", subject);
-  const retry = ["failed", "cancelled"].includes(view.state) && button("Retry", () => act({ what: "retry", ...subject }, `Added ${name} again.`));
+  const view = await get("/detail", { kind, account, queue, name });
+  const subject = { kind, account, queue, name, seen: view.seen };
+  const retry = ["failed", "cancelled"].includes(view.state) && button("Retry", () => act({ what: "retry", ...subject }, `Added ${name} again. Its earlier result and attempts are not kept.`));
   return [
     heading([link("Queues", ["queues"]), link(queue, ["queue", account, queue])], name, badge(view.state), retry, cancelOrRemove(subject, view, address(["queue", account, queue]))),
     facts({ Account: await accountName({ account }), ...usage(view), Group: view.group, Due: view.due > Date.now() / 1000 && time(view.due) }),
@@ -178,7 +183,7 @@ export async function service({ path: [kind, account, name] }) {
   const view = await get("/detail", { kind, account, name });
   const [worst] = view.replicas.filter((row) => row.why).sort((a, b) => (a.state === "ready") - (b.state === "ready") || b.ends - a.ends);
   const running = view.replicas.filter((row) => row.process).slice(0, MAX_REPLICA_LOGS);
-  const logs = await Promise.all(running.map((row) => request(`/output?${encodeURIComponent(row.process)}`).catch((error) => ({ text: error.message }))));
+  const logs = await Promise.all(running.map((row) => request(`/output?${encodeURIComponent(row.process)}`).catch((error) => ({ error }))));
   return [
     heading([link("Services", ["services"])], name, [readiness(view), view.replicas.some((row) => row.health) && badge("failing", "unhealthy")]),
     facts({ Account: await accountName({ account }), Health: view.health, Version: String(view.version), "Needs a node where": view.where.join(" and "), "Last update": view.trouble }),
@@ -193,7 +198,7 @@ export async function service({ path: [kind, account, name] }) {
       "Health check": (row) => row.check,
       Replicas: (row) => row.replicas > 0 && `${row.ready} of ${row.replicas} ready`,
     })),
-    running.map((row, at) => section(`Log of replica ${row.number}, version ${row.version}`, logs[at].text ? h("div.log", null, h("pre", { tabindex: 0 }, logs[at].text)) : muted("No output yet."))),
+    running.map((row, at) => section(`Log of replica ${row.number}, version ${row.version}`, outputLog(logs[at]))),
   ];
 }
 
@@ -223,16 +228,19 @@ export async function functions(route) {
 }
 
 /** The form that answers an `expect`. */
-function answerForm(subject, { address }) {
-  const send = ({ target }) => {
-    const input = target.form.elements.text;
-    if (input.value.trim()) act({ what: "answer function", ...subject, address, text: input.value }, "The answer was sent.");
+function answerForm(subject, { address, what }) {
+  const send = ({ elements: { text: input } }) => {
+    if (input.value.trim()) act({ what: "answer function", ...subject, address, text: input.value }, `The answer was sent: “${input.value}” to “${what || address}”`);
     else input.focus();
   };
+  const onsubmit = (event) => {
+    event.preventDefault();
+    send(event.target);
+  };
   const hint = "Answer: JSON, or else text";
-  return h("form.actions", { onsubmit: (event) => event.preventDefault() },
+  return h("form.actions", { onsubmit },
     h("input", { name: "text", placeholder: hint, "aria-label": hint, autocomplete: "off", maxlength: 2000 }),
-    button("Answer", send, { about: address }));
+    button("Answer", ({ target }) => send(target.form), { about: address }));
 }
 
 function historySection({ history = [], earlier_events: earlier }) {
@@ -256,8 +264,8 @@ function retryAndRestart(subject, view) {
 }
 
 export async function durableFunction({ path: [kind, account, name] }, { questions }) {
-  const subject = { kind, account, name };
-  const view = await get("/detail", subject);
+  const view = await get("/detail", { kind, account, name });
+  const subject = { kind, account, name, seen: view.seen };
   const waitCard = (wait) => {
     const own = questions.find((request) => request.key === wait.key);
     if (own) return requestCard(own);
@@ -315,9 +323,9 @@ export async function schedule(route) {
 // --- kept sandboxes
 const unsavedFor = (row) => row.unsaved_since > 0 && duration(Math.max(Date.now() / 1000 - row.unsaved_since, 0));
 
-function sandboxButtons({ account, id, name, paused }, next) {
-  const pause = () => act({ what: "pause sandbox", account, sandbox: id }, `Paused ${id}. Its next use resumes it.`);
-  const remove = () => act({ what: "remove sandbox", account, sandbox: id }, `Removed ${id}.`, next);
+function sandboxButtons({ account, id, name, paused, created }, next) {
+  const pause = () => act({ what: "pause sandbox", account, sandbox: id, created }, `Paused ${id}. Its next use resumes it.`);
+  const remove = () => act({ what: "remove sandbox", account, sandbox: id, created }, `Removed ${id}.`, next);
   const ask = () => confirmed("Remove sandbox", `Remove sandbox ${id}?`, "Its variables and files are deleted.", remove);
   return [!paused && !name && button("Pause", pause, { about: id }), button("Remove", ask, { about: id, danger: true })];
 }
