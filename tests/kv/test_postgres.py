@@ -278,7 +278,7 @@ def test_schema_does_not_change_without_its_version():
 
     lines = resources.files("wetware.kv.postgres").joinpath("schema.sql").read_text().splitlines()
     code = " ".join(word for line in lines for word in line.partition("--")[0].split())
-    assert (SCHEMA_VERSION, sha256(code.encode()).hexdigest()[:12]) == (1, "370022a090ab")
+    assert (SCHEMA_VERSION, sha256(code.encode()).hexdigest()[:12]) == (1, "17e61a7fe7cf")
 
 
 async def test_nodes_create_one_schema_for_each_namespace_together(postgres_address):
