@@ -1,7 +1,5 @@
 """The guides on actors, channels, supervisors, remote processes and the capability store."""
 
-from pathlib import Path
-
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from manual_pages import ROOT, blocks_at
@@ -131,8 +129,8 @@ asyncio.run(main())
 @pytest.mark.recipe("guides/durable-actors.md")
 def test_durable_actors_are_operated_called_and_granted(reader, blocks):
     account, board, room, events, grant, lock, queue, wallet = blocks
-    example = Path(__file__).parents[2] / "examples/actors/leaderboard.py"  # it has a test of its own
-    assert str(board).partition("@keyed")[0] in example.read_text()
+    example = ROOT / "examples/actors/leaderboard.py"  # it has a test of its own
+    assert board.code.partition("@keyed")[0] in example.read_text()
     first = blocks_at("guides/durable-actors.md")[0].code
     reader.write("cart.py", first[: first.index("async def main")])
     reader.sh("ww start --detach --data node")
