@@ -54,7 +54,7 @@ async def test_member_that_refuses_is_not_called_a_spare():
 @pytest.mark.parametrize("sees_status", [True, False])
 async def test_doctor_says_that_services_stop_without_a_quorum(reachable, state, sees_status):
     health = AsyncMock()
-    health.work_overview.return_value = {"rows": [], "totals": {"services": 1}}
+    health.work_overview.return_value = {"rows": [], "totals": {"services": 1}, "counts": {}}
     health.kv_store_status.return_value = await status_of(
         *({"role": "voter", "reachable": number < reachable} for number in range(3))
     )

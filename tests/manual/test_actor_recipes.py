@@ -129,8 +129,6 @@ asyncio.run(main())
 @pytest.mark.recipe("guides/durable-actors.md")
 def test_durable_actors_are_operated_called_and_granted(reader, blocks):
     account, board, room, events, grant, lock, queue, wallet = blocks
-    example = ROOT / "examples/actors/leaderboard.py"  # it has a test of its own
-    assert board.code.partition("@keyed")[0] in example.read_text()
     first = blocks_at("guides/durable-actors.md")[0].code
     reader.write("cart.py", first[: first.index("async def main")])
     reader.sh("ww start --detach --data node")
@@ -138,6 +136,11 @@ def test_durable_actors_are_operated_called_and_granted(reader, blocks):
     assert reader.python(filled(DURABLE, account, room, lock, events, grant, queue, wallet)) == (
         "{'balance': '130'}\n1 hello\n['tea', 'tea']\nrebuilding docs\n {'holder': 'None'}\n"
     )
+    reader.write("board.py", filled("from wetware.guest import keyed\n\nBLOCK\n", board))
+    reader.sh("ww actor register board.py:Leaderboard")
+    for player, points in ("ada", 1), ("bob", 2), ("ada", 3):
+        reader.sh(f"ww actor call Leaderboard a score {player} {points}")
+    assert "['ada', 'bob']" in reader.sh("ww actor call Leaderboard a top").replace('"', "'")
 
 
 CHANNELS = """
